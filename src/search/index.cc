@@ -18,11 +18,10 @@ namespace {
 // A step ends after so many keys, or with the key that takes it beyond so many bytes.
 constexpr size_t kKeysInStep = 32;
 constexpr size_t kBytesInStep = 64 << 10;
-constexpr size_t kMaxWaitingBytes = 64 << 10;  // of the keys that are noted behind a batch
-constexpr size_t kKeptBytes = 64 << 10;        // of a buffer, for its next use
+constexpr size_t kKeptBytes = 64 << 10;  // of a buffer, for its next use
 constexpr size_t kMostFetches = 128;
-// The open segment is left alone until it has so many dead rows, or is full.
-constexpr size_t kLeastDead = 1024;
+// The open segment is not swept while it is smaller, or nearly each write would make a new one.
+constexpr size_t kLeastSweptBytes = 32 << 10;
 
 IndexedKey* new_key(std::string_view name) {
   auto* key = new (slabs::allocate(sizeof(IndexedKey) + name.size())) IndexedKey();
@@ -37,7 +36,9 @@ Segment::Expiry expiry_of(const Object& object) {
   return {of_key_ms, std::min(of_key_ms, hash_next_expiry_ms(object.collection()))};
 }
 
-bool is_mostly_dead(const Segment& segment) { return 2 * segment.living() < segment.size(); }
+bool is_mostly_dead(const Segment& segment) {
+  return 2 * segment.living() < segment.size() || 2 * segment.dead_memory() > segment.memory();
+}
 
 }  // namespace
 
@@ -79,8 +80,8 @@ std::optional<Window> Index::next_window(RowPlace* place, size_t most) const {
 
 // --- one key ---
 
-// Writers wait for an index that is behind, but a replica's log does not. So a batch is finished
-// whatever the time if many keys wait behind it.
+// A replica's log does not wait for an index. But a batch reads each key only once, so however many
+// changes wait, they are little more work than building the index.
 size_t Index::catch_up(const std::function<bool()>& has_time) {
   size_t updates = 0;
   while (is_behind()) {
@@ -88,7 +89,7 @@ size_t Index::catch_up(const std::function<bool()>& has_time) {
       batch_.keys.swap(noted_);
       batch_.fresh = end();
     }
-    if (noted_.size() <= kMaxWaitingBytes && !has_time()) break;
+    if (!has_time()) break;
     updates += catch_up_some();
   }
   return updates;
@@ -196,7 +197,7 @@ void Index::kill_row(const IndexedKey& entry) {
   segment.kill(entry.row);
   if ((was_listed && segment.living() > 0) || !is_mostly_dead(segment)) return;
   if (&segment == open_) {
-    if (segment.size() - segment.living() < kLeastDead) return;
+    if (segment.memory() < kLeastSweptBytes) return;
     open_ = nullptr;
   }
   to_sweep_.push_back(segment.number());
@@ -239,11 +240,31 @@ void Index::read_awaited(bool all) {
 
 // --- in the background ---
 
+bool Index::may_fetch() const {
+  return !keyspace_.cold().may_exist() || (awaited_.size() < kMostFetches && reader_.has_room()) ||
+         needed_ + fetching_ == 0;
+}
+
+bool Index::must_sweep() const {
+  if (to_sweep_.empty() || !may_fetch()) return false;
+  size_t dead = 0, all = 0;
+  for (const auto& segment : segments_) {
+    dead += segment->dead_memory();
+    all += segment->memory();
+  }
+  HF_ASSERT(dead <= all);
+  return dead > 2 * (all - dead);
+}
+
+void Index::sweep(const std::function<bool()>& has_time) {
+  while (must_sweep() && has_time()) {
+    step_bytes_ = 0;
+    sweep_some();
+  }
+}
+
 bool Index::work() {
-  const bool may_fetch = !keyspace_.cold().may_exist() ||
-                         (awaited_.size() < kMostFetches && reader_.has_room()) ||
-                         needed_ + fetching_ == 0;
-  if (!may_fetch) return false;
+  if (!may_fetch()) return false;
   step_bytes_ = 0;
   if (emptied_.any()) {
     recheck_some();
@@ -309,7 +330,8 @@ void Index::sweep_some() {
     update(keyspace_.key(entry->name()), false);
     ++moved;
   }
-  if (swept_.row == segment->size()) to_sweep_.pop_front();
+  // An emptied segment stays first, so that the next step frees it.
+  if (swept_.row == segment->size() && segment->living() > 0) to_sweep_.pop_front();
 }
 
 double Index::built() const {

@@ -7,7 +7,7 @@
 //       value, and no other key has one.
 //
 // A segment whose rows are mostly dead is *swept*: its living keys are indexed anew, and it is
-// freed.
+// freed. That can wait, until the dead rows take twice the memory of the living ones.
 //
 // Threads: the keyspace's. Only the two note functions may be called while the keyspace changes.
 #pragma once
@@ -76,6 +76,10 @@ class Index {
   // it has read.
   size_t catch_up(const std::function<bool()>& has_time);
   bool is_behind() const { return !noted_.empty() || !batch_.keys.empty(); }
+  // Whether sweeping has waited for too long, and can go on now.
+  bool must_sweep() const;
+  // Sweeps while it must, and asks `has_time` before each short step.
+  void sweep(const std::function<bool()>& has_time);
   // Takes one short step of building or sweeping. False: there is none to take now.
   bool work();
   // Reads the values that could not be fetched, or with `all` any that are awaited, and waits for
@@ -115,6 +119,7 @@ class Index {
   };
 
   bool builds() const { return scan_.has_value() || emptied_.any(); }
+  bool may_fetch() const;
   RowPlace end() const;
   size_t catch_up_some();
   void update(const KeyRef& key, bool needed = true);

@@ -1,7 +1,6 @@
 // See indexes.h.
 #include "search/indexes.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -59,20 +58,33 @@ Index* Indexes::find(std::string_view name) {
   return found == by_name_.end() ? nullptr : found->second.get();
 }
 
+// Goes once round the indexes, from the one after `last`, until `ends` is true for one. That one is
+// then `last`. False: it was true for none.
+template <typename Ends>
+bool Indexes::take_turns(std::string* last, const Ends& ends) {
+  auto next = by_name_.upper_bound(*last);
+  for (size_t left = by_name_.size(); left > 0; --left, ++next) {
+    if (next == by_name_.end()) next = by_name_.begin();
+    if (!ends(*next->second)) continue;
+    *last = next->first;
+    return true;
+  }
+  return false;
+}
+
+// Sweeping comes first, because a replica's log may never let an index catch up.
 bool Indexes::catch_up(const std::function<bool()>& has_time) {
   follow_catalog();
-  bool caught_up = true;
-  for (const auto& [name, index] : by_name_) {
-    index->catch_up(has_time);
-    caught_up = caught_up && !index->is_behind();
-  }
-  return caught_up;
+  return !take_turns(&caught_up_last_, [&has_time](Index& index) {
+    index.sweep(has_time);
+    index.catch_up(has_time);
+    index.sweep(has_time);
+    return index.is_behind() || index.must_sweep();
+  });
 }
 
 bool Indexes::work() {
-  if (dropped_.empty()) {
-    return std::ranges::any_of(by_name_, [](const auto& each) { return each.second->work(); });
-  }
+  if (dropped_.empty()) return take_turns(&worked_last_, [](Index& index) { return index.work(); });
   if (!dropped_.back()->free_some()) dropped_.pop_back();
   return true;
 }

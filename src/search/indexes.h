@@ -34,7 +34,8 @@ class Indexes final : private KeyWatcher {
   // Null if there is none of that name or alias. It lives until the next call of this or of
   // catch_up().
   Index* find(std::string_view name);
-  // As Index::catch_up(), for all indexes. False: some are still behind.
+  // Does the work that writers have to wait for: Index::sweep() and Index::catch_up(). False: some
+  // is left. Here and in work(), the indexes take turns, so that none can starve another.
   bool catch_up(const std::function<bool()>& has_time);
   // Takes one short step of work that can wait. False: there is none to take now.
   bool work();
@@ -51,6 +52,8 @@ class Indexes final : private KeyWatcher {
   void changed(DbId db, std::string_view key) override;
   void emptied(DbId db, const SlotRange& slots) override;
   void follow_catalog();
+  template <typename Ends>
+  bool take_turns(std::string* last, const Ends& ends);
 
   Keyspace& keyspace_;
   const ColdReader reader_;
@@ -60,6 +63,7 @@ class Indexes final : private KeyWatcher {
   DbId db_ = 0;                                  // the physical number of database 0
   bool flushed_ = false;
   const bool packs_vectors_;
+  std::string caught_up_last_, worked_last_;  // names of indexes
 };
 
 }  // namespace holdfast::search

@@ -16,6 +16,7 @@ constexpr size_t kSegmentBytes = 8 << 20, kSegmentVectorBytes = 4 << 20;
 // It stands between the values of a field, so that no phrase goes from one to the next.
 constexpr Terms::Id kNoWord = UINT32_MAX;
 constexpr size_t kBytesOfMapEntry = 64;
+constexpr size_t kLargeRowBytes = 1024;
 
 bool is_one_number(const Field& field, const FieldValues& values) {
   return field.type == Field::kNumeric && values.numbers.size() == 1;
@@ -38,6 +39,7 @@ void Segment::add(IndexedKey* key, SlotId slot, const Expiry& expiry,
   HF_ASSERT(size() < UINT16_MAX);
   const auto row = static_cast<Row>(size());
   const IndexedKey last = *key;
+  const size_t bytes_before = bytes_;
   key->segment = this;
   key->row = row;
   keys_.emplace_back(key);
@@ -53,6 +55,10 @@ void Segment::add(IndexedKey* key, SlotId slot, const Expiry& expiry,
     add_values(i, values.empty() ? none : values[i], last, row);
   }
   shown_words_ += words(row);
+  if (bytes_ >= bytes_before + kLargeRowBytes) {
+    large_rows_.push_back({row, static_cast<uint32_t>(bytes_ - bytes_before)});
+    large_bytes_ += large_rows_.back().bytes;
+  }
   if (std::ranges::any_of(values, &FieldValues::digest)) {
     digests_[row] = digest_of(values);
     bytes_ += kBytesOfMapEntry;
@@ -293,6 +299,13 @@ void Segment::kill(Row row) {
   if (!shown_[row]) --broken_;
   shown_words_ -= words(row);
   shown_[row] = false;
+  const auto large = std::ranges::lower_bound(large_rows_, row, {}, &LargeRow::row);
+  if (large != large_rows_.end() && large->row == row) dead_large_bytes_ += large->bytes;
+}
+
+size_t Segment::dead_memory() const {
+  HF_ASSERT(size() > 0 && dead_large_bytes_ <= large_bytes_ && large_bytes_ <= bytes_);
+  return dead_large_bytes_ + (memory() - large_bytes_) * (size() - living_) / size();
 }
 
 std::shared_ptr<const Segment::DeadKeys> Segment::keep_dead_keys() {

@@ -104,6 +104,7 @@ class Segment {
   size_t living() const { return living_; }
   size_t broken() const { return broken_; }                                 // of the living
   size_t memory() const { return bytes_ + vector_bytes_ + sizeof(*this); }  // an estimate
+  size_t dead_memory() const;  // the part of that which dead rows take
   size_t vector_memory() const { return vector_bytes_; }
 
   const FieldRows& field(size_t place) const { return fields_[place]; }
@@ -156,6 +157,13 @@ class Segment {
   int64_t soonest_ms_ = INT64_MAX;  // No living row is due before this.
   size_t living_ = 0, broken_ = 0, bytes_ = 0, vector_bytes_ = 0;
   uint64_t shown_words_ = 0;
+  // The rows that have added much to bytes_, in order. All others count as equal in size.
+  struct LargeRow {
+    Row row;
+    uint32_t bytes;
+  };
+  std::vector<LargeRow> large_rows_;
+  size_t large_bytes_ = 0, dead_large_bytes_ = 0;
 };
 
 }  // namespace holdfast::search

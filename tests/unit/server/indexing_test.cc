@@ -3,9 +3,10 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "search/index.h"
+#include "search/indexes.h"
 #include "tests/support/command_fixture.h"
 
 namespace holdfast::indexing_test {
@@ -25,6 +26,11 @@ struct Fixture : CommandFixture {
   void put_large(int number) { run({"HSET", key(number), "t", std::string(100'000, 'x')}); }
   void catch_up(int steps) {
     index->catch_up([&steps] { return steps-- > 0; });
+  }
+  void change(const std::vector<std::string>& command) {
+    run(command);
+    index->note_changed(command[1]);
+    catch_up(1);
   }
   size_t living_rows() const {
     size_t rows = 0;
@@ -68,16 +74,68 @@ TEST_CASE("indexing: catching up pauses between large keys, and misses no change
   CHECK(f.index->complete());
 }
 
-TEST_CASE("indexing: changes that do not wait cannot pile up") {
+TEST_CASE("indexing: catching up keeps to its time, however many changes wait") {
   Fixture f;
   f.begin_index();
   f.put_large(0);
   f.index->note_changed(f.key(0));
   f.catch_up(0);
-  CHECK(f.living_rows() == 0);
   for (int i = 0; i < 100; ++i) f.index->note_changed(std::string(1000, 'k'));
   f.catch_up(0);
-  CHECK(f.living_rows() == 1);
+  CHECK(f.living_rows() == 0);
+}
+
+TEST_CASE("indexing: a few large rows are freed when they die") {
+  Fixture f;
+  f.begin_index();
+  int small = 0;
+  SUBCASE("alone") {}
+  SUBCASE("among more small rows that live") { small = 30; }
+  for (int i = 0; i < small; ++i) f.change({"HSET", f.key(100 + i), "t", "x"});
+  for (int i = 0; i < 20; ++i)
+    f.change({"HSET", f.key(i), "t", std::string(20'000, 'x') + f.key(i)});
+  REQUIRE(f.index->memory() > 400'000);
+  for (int i = 0; i < 20; ++i) f.change({"DEL", f.key(i)});
+  CHECK(f.index->must_sweep());
+  while (f.index->work()) continue;
+  CHECK(f.index->memory() < 40'000);
+  CHECK(std::cmp_equal(f.living_rows(), small));
+}
+
+TEST_CASE("indexing: indexes take turns, and sweep without any spare time") {
+  Fixture f;
+  for (const char* name : {"a", "b"}) f.run({"FT.CREATE", name, "SCHEMA", "t", "TAG"});
+  search::Indexes indexes(f.keyspace(), f.reader, false);  // It takes the server's place.
+  REQUIRE(indexes.find("a") != nullptr);
+  const auto one_step = [&indexes] {
+    return indexes.catch_up([steps = 1]() mutable { return steps-- > 0; });
+  };
+  const auto put_all = [&f](char letter) {
+    for (int i = 0; i < 3; ++i)
+      f.run({"HSET", f.key(i), "t", std::string(100'000, letter) + f.key(i)});
+  };
+  put_all('a');
+  CHECK_FALSE(one_step());
+  CHECK_FALSE(one_step());
+  CHECK(indexes.find("a")->memory() == indexes.find("b")->memory());
+  while (!one_step()) continue;
+  const size_t at_rest = indexes.memory();
+  for (char letter = 'b'; letter < 'm'; ++letter) {
+    put_all(letter);
+    while (!one_step()) continue;
+    CHECK(indexes.memory() < 4 * at_rest);
+  }
+}
+
+TEST_CASE("indexing: a later index is built beside an earlier one") {
+  Fixture f;
+  for (int i = 0; i < 5; ++i) f.put_large(i);
+  for (const char* name : {"a", "b"}) f.run({"FT.CREATE", name, "SCHEMA", "t", "TAG"});
+  search::Indexes indexes(f.keyspace(), f.reader, false);
+  const search::Index& later = *indexes.find("b");
+  for (int steps = 0; steps < 4; ++steps) CHECK(indexes.work());
+  CHECK_FALSE(indexes.find("a")->complete());
+  CHECK_FALSE(later.segments().empty());
 }
 
 TEST_CASE("indexing: a key is compared with one of the prefixes") {
