@@ -243,6 +243,10 @@ class Shard final : private ReplicaOwner {
   Engine& engine() { return engine_; }
   const RecoveryReport& recovery() const { return recovery_; }
 
+  // The search indexes have work left that must not grow. Clients and moves wait for it. Expiry and
+  // eviction do not, because they only take away, and others may be waiting for the memory.
+  bool indexes_behind = false;
+
  private:
   static constexpr size_t kMostShared = 64 << 10;  // an entry takes no further command above this
 

@@ -102,7 +102,8 @@ void Admission::look() {
   uint64_t served = 0;
   for (Shard* shard : shards_.all()) {
     served += shard->serves() ? 1 : 0;
-    if (shard->serves() && shard->wants_pause()) paused_.push_back(shard);
+    if (shard->serves() && (shard->wants_pause() || shard->indexes_behind))
+      paused_.push_back(shard);
   }
   host_.add_busy(&paused_);
   share_bytes_ = backlog_bytes_ / std::clamp<uint64_t>(served, 2, 16);

@@ -33,7 +33,7 @@ class Admission {
   struct Host {
     // Runs the client's requests now, if it still waits for that.
     std::function<void(uint64_t client, Wait wait)> run;
-    // Adds the shards whose devices or indexes can take no more.
+    // Adds the shards whose devices can take no more.
     std::function<void(std::vector<Shard*>*)> add_busy;
   };
 

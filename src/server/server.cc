@@ -221,7 +221,6 @@ Admission::Host Server::admission_host() {
     for (const Devices* devices : hooks_.devices()) {
       if (devices != nullptr) devices->add_busy(busy);
     }
-    indexing_.add_busy(busy);
   };
   return {run, add_busy};
 }

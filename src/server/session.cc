@@ -353,7 +353,11 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
       if (block_reason_ == BlockReason::kRepeat || block_reason_ == BlockReason::kShards) {
         reason = block_reason_;
       }
-      if (leaves || (may_leave && is_own_wait(reason))) {
+      // A wait for the log is short, unless the shard's indexes are behind or fall behind in it.
+      const auto may_wait_for_index = [&] {
+        return reason == BlockReason::kLog && !full_log_->keyspace().catalog().indexes().empty();
+      };
+      if (leaves || (may_leave && (is_own_wait(reason) || may_wait_for_index()))) {
         turn_away();
       } else if (reason != BlockReason::kNone) {  // The request stays in the buffer.
         wait_for(reason);

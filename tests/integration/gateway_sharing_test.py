@@ -8,7 +8,7 @@ import socket
 import pytest
 from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import connect, tag_in
-from fixtures.harness import Server, check, check_equal, info, main, wait_for
+from fixtures.harness import ReplyError, Server, check, check_equal, info, main, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -92,6 +92,44 @@ def test_a_locked_key_holds_up_only_its_caller_and_its_pipeline(cluster):
 
     with clients(cluster, 3) as (writer, reader, other):
         wait_for("a command that waits apart from the others", is_sent_apart)
+
+
+def test_writers_wait_for_an_index_apart_from_readers_and_over_shards(cluster):
+    here, elsewhere, _ = (tag + "indexed" for tag in cluster.tags)
+    plain = cluster.tags[0] + "plain"
+    with clients(cluster, 1) as (c,), cluster.client(cluster.primary(1), timeout=120) as node:
+        def indexed():
+            return int(info(node)["mem_indexes"])
+
+        def fall_behind():
+            node("DEL", here)
+            wait_for("indexes without rows", lambda: indexed() < 1 << 20)
+            node("HSET", here, "t", " ".join(f"w{i}" for i in range(10_000)))
+
+        def is_sent_apart():
+            before = info(c)["gateway_sent_apart"]
+            fall_behind()
+            c("SET", plain, 1)
+            return info(c)["gateway_sent_apart"] != before
+
+        def writes_over_shards():
+            try:
+                return c("MSET", elsewhere, 1, plain, 2)
+            except ReplyError as error:  # The gateway gives up after gateway.retry_ms.
+                check("TRYAGAIN" in str(error), error)
+
+        for number in range(30):
+            c("FT.CREATE", number, "PREFIX", 1, here, "SCHEMA", "t", "TEXT")
+        wait_for("a writer that waits apart from the others", is_sent_apart)
+        fall_behind()
+        while not writes_over_shards():
+            pass
+        after_write = indexed()
+        for number in range(30):
+            c("FT.SEARCH", number, "w1", "NOCONTENT")
+        check_equal(after_write, indexed(), "the indexes when a write over shards went on")
+        for number in range(30):
+            c("FT.DROPINDEX", number)
 
 
 def test_connections_are_pooled(cluster):

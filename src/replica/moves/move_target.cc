@@ -60,7 +60,7 @@ void MoveTarget::receive(const Pulled& chunk) {
 }
 
 bool MoveTarget::may_apply() const {
-  return !shard_.wants_pause() && !shard_.engine().out_of_space();
+  return !shard_.wants_pause() && !shard_.indexes_behind && !shard_.engine().out_of_space();
 }
 
 bool MoveTarget::work(bool source_delayed) {

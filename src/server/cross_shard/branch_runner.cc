@@ -147,7 +147,7 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_
     return std::string(errors::kOutOfMemory);
   if (grows && shard.engine().out_of_space()) return std::string(errors::kDeviceFull);
   const bool is_short = (shard.wants_pause() && !shard.engine().out_of_space()) ||
-                        (grows && host_.memory.holds_up_writes());
+                        shard.indexes_behind || (grows && host_.memory.holds_up_writes());
   if (host_.client.front.paused(host_.client.clients().clock().wall_ms()) ||
       (is_short && !has_written)) {
     return "TRYAGAIN A shard of this transaction takes no writes at the moment";

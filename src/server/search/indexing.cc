@@ -28,7 +28,6 @@ void Indexing::add(Shard& shard, bool packs_vectors) {
 
 void Indexing::remove(const Shard& shard) {
   std::erase_if(hosted_, [&shard](const auto& hosted) { return hosted.first == &shard; });
-  std::erase(behind_, &shard);
 }
 
 search::Index* Indexing::find(const Shard& shard, std::string_view name) {
@@ -67,29 +66,26 @@ bool Indexing::catch_up(search::Index& index) {
   return !index.is_behind();
 }
 
-void Indexing::add_busy(std::vector<Shard*>* busy) const {
-  for (Shard* shard : behind_) {
-    if (shard->serves()) busy->push_back(shard);
-  }
-}
-
-// The shards that were behind come first, so that no other can keep them waiting.
+// The shard at which the time runs out comes last in the next turn, so it can starve no other.
 void Indexing::work() {
   const std::function<bool()> has_time = time_to_catch_up();
   caught_up_ns_ = 0;
-  std::erase_if(behind_, [&](const Shard* shard) { return of(*shard).catch_up(has_time); });
-  for (const auto& [shard, indexes] : hosted_) {
-    if (std::ranges::count(behind_, shard) == 0 && !indexes->catch_up(has_time))
-      behind_.push_back(shard);
+  bool ran_out = false, held_up = false;
+  for (size_t place = first_, end = first_ + hosted_.size(); place < end; ++place) {
+    const auto& [shard, indexes] = hosted_[place % hosted_.size()];
+    const bool behind = !indexes->catch_up(has_time);
+    held_up = std::exchange(shard->indexes_behind, behind) || held_up;
+    if (behind && !std::exchange(ran_out, true)) first_ = (place + 1) % hosted_.size();
   }
-  if (!behind_.empty()) reactor_.post([] {});
+  if (ran_out || held_up) reactor_.post([] {});  // for the rest, or for those who have waited
   share_.begin();
   for (size_t idle = 0; idle < hosted_.size();) {
     if (!hosted_[next_++ % hosted_.size()].second->work()) {
       ++idle;
-    } else if (share_.over()) {
-      return reactor_.post([] {});  // another turn soon, even if no client asks for one
+      continue;
     }
+    idle = 0;
+    if (share_.over()) return reactor_.post([] {});  // another turn, even if no client asks for one
   }
 }
 

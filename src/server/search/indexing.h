@@ -1,8 +1,9 @@
 // Indexing: keeps the search indexes of all shards here up to date, whether they serve or follow.
 //
-// What a turn has changed is indexed at its end, after the replies have left. If that takes more
-// than 25 ms, later turns do the rest, and the shard's writers wait so that they cannot get ahead.
-// Building and sweeping take a share of the time between turns.
+// One rule paces the work. What a turn has changed is indexed at its end, after the replies have
+// left, and an index with too many dead rows is swept. That never takes more than 25 ms. While some
+// of it is left, the shard's indexes are *behind* (Shard::indexes_behind), and whoever could add
+// keys waits. Building and other sweeping take a share of the time between turns.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -38,8 +39,6 @@ class Indexing {
   search::Indexes& of(const Shard& shard);  // REQUIRES: it was added.
   // Indexes the keys that have changed, before the turn's end. False: the turn has no more time.
   bool catch_up(search::Index& index);
-  // Adds the shards whose writers have to wait for an index.
-  void add_busy(std::vector<Shard*>* busy) const;
   size_t memory() const;
   Cursors& cursors() { return *cursors_; }
 
@@ -48,7 +47,7 @@ class Indexing {
 
   void turn_end() {
     for (const auto& [shard, indexes] : hosted_) {
-      if (!indexes->idle()) return work();
+      if (!indexes->idle() || shard->indexes_behind) return work();
     }
   }
 
@@ -62,9 +61,9 @@ class Indexing {
   TimeShare share_;
   const std::unique_ptr<Cursors> cursors_;
   std::vector<std::pair<Shard*, std::unique_ptr<search::Indexes>>> hosted_;
-  size_t next_ = 0;             // the shard, by its place, that works first
-  std::vector<Shard*> behind_;  // as of the last turn's end
-  int64_t caught_up_ns_ = 0;    // what searches have spent on catching up in this turn
+  size_t next_ = 0;           // the shard, by its place, that works first
+  size_t first_ = 0;          // the shard, by its place, that catches up first
+  int64_t caught_up_ns_ = 0;  // what searches have spent on catching up in this turn
 };
 
 }  // namespace holdfast
