@@ -4,10 +4,10 @@
 // restart, a failover or when the slot has moved, has another one: it begins the slot anew, which a
 // mark of the seed shows. So nothing that is there all along is left out.
 //
-// Clients keep cursors as they like, many in a double (JavaScript, Lua's tonumber), which has 53
-// bits: 0-13 the slot, 14-37 the place, 38-45 and 48-52 the mark; 46 is set in all but the last
-// one, 0: by it a gateway tells a cursor that names a slot from those of other servers; 47 is the
-// gateway's: see kInOrder.
+// Clients keep cursors as they like, and Lua prints only 14 digits of a number. So those that a
+// client sees are below 10^14: bits 0-13 are the slot, 14-30 the place, and 31-43 the mark. Bit 46
+// is set in all but the last cursor, 0: by it a gateway tells a cursor that names a slot from those
+// of other servers. Bit 47 stays between gateways and nodes: see kInOrder.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace holdfast {
 
 struct ScanCursor {
   static constexpr int kSlotBits = 14;
-  static constexpr int kPlaceBits = 24;
+  static constexpr int kPlaceBits = 17;
   static constexpr uint64_t kNamesSlot = uint64_t{1} << 46;
   // Of who goes by slots, not by nodes: the scan ends at a slot that is not served here, and is to
   // go on where it is. Slots that move meanwhile are met all the same.
@@ -28,20 +28,20 @@ struct ScanCursor {
   static_assert(1 << kSlotBits == kSlotCount);
 
   SlotId slot = 0;
-  // In the table's 32 bits. The last 8 are always 0: what lies between is scanned in one go.
+  // In the table's 32 bits. The last 15 are always 0: what lies between is scanned in one go.
   uint32_t place = 0;
 
   static bool names_slot(uint64_t cursor) { return (cursor & kNamesSlot) != 0; }
   static SlotId slot_of(uint64_t cursor) { return static_cast<SlotId>(cursor & (kSlotCount - 1)); }
   // Any number can be read, as clients may send any. `seed`: that keys are hashed with here.
   static ScanCursor read(uint64_t cursor, uint64_t seed) {
-    const bool known = (cursor & kMarkBits) == mark_of(seed);
+    const bool known = (cursor & ~(kNamesSlot | kInOrder)) >> kMarkAt == mark_of(seed);
     const uint64_t place = cursor >> kSlotBits & ((1U << kPlaceBits) - 1);
     return {slot_of(cursor), known ? static_cast<uint32_t>(place << (32 - kPlaceBits)) : 0};
   }
   uint64_t value(uint64_t seed) const {
     const uint64_t high = place >> (32 - kPlaceBits);
-    return kNamesSlot | mark_of(seed) | high << kSlotBits | slot;
+    return kNamesSlot | mark_of(seed) << kMarkAt | high << kSlotBits | slot;
   }
   // Where a scan goes on that has come to that slot; 0: it is over.
   static uint64_t at_slot(int slot) {
@@ -49,8 +49,14 @@ struct ScanCursor {
   }
 
  private:
-  static constexpr uint64_t kMarkBits = uint64_t{0xff} << 38 | uint64_t{0x1f} << 48;
-  static uint64_t mark_of(uint64_t seed) { return seed * 0x9e3779b97f4a7c15ULL >> 11 & kMarkBits; }
+  static constexpr int kMarkAt = kSlotBits + kPlaceBits, kMarkBits = 13;
+  static_assert(kNamesSlot + (uint64_t{1} << (kMarkAt + kMarkBits)) < 100'000'000'000'000);
+
+  static uint64_t mark_of(uint64_t seed) {
+    constexpr uint64_t kOfEnd = (kEnd & ~(kNamesSlot | kInOrder)) >> kMarkAt;
+    const uint64_t mark = seed * 0x9e3779b97f4a7c15ULL >> (64 - kMarkBits);
+    return mark == kOfEnd ? mark + 1 : mark;
+  }
 };
 
 }  // namespace holdfast

@@ -675,6 +675,16 @@ def test_a_write_over_shards_invalidates_its_clients_cache_with_the_reply():
                     [[b"invalidate", [b"a"]], [b"invalidate", [b"b"]], "PONG"])
 
 
+def test_a_cursor_survives_as_a_number_that_lua_prints():
+    scan = ("local cursor, count = 0, 0 repeat "
+            "local step = redis.call('scan', tostring(cursor), 'match', '{tag}*', 'count', 100) "
+            "cursor, count = tonumber(step[1]), count + #step[2] until cursor == 0 return count")
+    with client() as c:
+        c.pipeline([("SET", f"{{tag}}{i}", i) for i in range(1000)])
+        check_equal(c("EVAL", scan, 0), 1000)
+        check(int(c("SCAN", 0, "COUNT", 100)[0]) < 10 ** 14, "a client's cursor")
+
+
 def test_a_gateway_with_seeds_is_atomic_unless_it_is_to_split():
     cluster = three_shards()
     seeds = f"gateway.seeds=127.0.0.1:{cluster.ports['s1']}"

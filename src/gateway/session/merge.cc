@@ -265,7 +265,7 @@ std::string merge_scan(std::string_view answer, SlotId slot, int next_slot) {
   if (of_node == ScanCursor::kEnd) {
     joined = 0;
   } else if (of_node != 0) {
-    joined = join_cursor(of_node, slot);
+    joined = join_cursor(of_node & ~ScanCursor::kInOrder, slot);
   } else if (next_slot >= 0) {
     joined = join_cursor(0, static_cast<SlotId>(next_slot));
   }

@@ -276,10 +276,7 @@ ShardCalls::Reply ShardCalls::scan(std::vector<std::string_view> words, const Sh
   if (!reply.next(&head) || !reply.next(&next) || !parse_cursor(next.text, &cursor))
     return result->reply;
   if (cursor == ScanCursor::kEnd) cursor = 0;
-  // The script may hand its cursor on to a SCAN at the node, which has to pass other nodes' slots
-  // by.
-  if (only_here != nullptr) cursor &= ~ScanCursor::kInOrder;
-  const std::string text = std::to_string(cursor);
+  const std::string text = std::to_string(cursor & ~ScanCursor::kInOrder);
   return "*2\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n" +
          std::string(reply.rest());
 }

@@ -71,8 +71,10 @@ TEST_CASE("merge: SCAN goes from node to node and ends behind the last") {
   CHECK(merge_scan(end, 5461, -1) == "*2\r\n$1\r\n0\r\n*0\r\n");
   CHECK(merge_scan("*2\r\n$10\r\n4294967296\r\n*0\r\n", 0, -1).empty());
   const uint64_t own = ScanCursor{7000, 0xffffff00}.value(8);
-  const std::string names = "*2\r\n$16\r\n" + std::to_string(own) + "\r\n*0\r\n";
+  const std::string names = "*2\r\n$14\r\n" + std::to_string(own) + "\r\n*0\r\n";
   CHECK(merge_scan(names, 0, 5461) == names);
+  const std::string in_order = std::to_string(own | ScanCursor::kInOrder);
+  CHECK(merge_scan("*2\r\n$15\r\n" + in_order + "\r\n*0\r\n", 0, 5461) == names);
   split_cursor(own, &of_node, &slot);
   CHECK((of_node == own && slot == 7000));
   const std::string over = "*2\r\n$15\r\n" + std::to_string(ScanCursor::kEnd) + "\r\n*0\r\n";
