@@ -205,6 +205,7 @@ void share_drop(CommandContext& c) {
   const OptionSpec* option = find_option(c.args[2]);
   const std::string name = option == nullptr ? lower_case(c.args[2]) : std::string(option->name);
   const bool is_password = name == "resp.password";
+  if (name.starts_with(SharedState::kBirthOf)) return c.reply.integer(0);
   const size_t dropped = is_password ? state.users.erase("default") : state.settings.erase(name);
   if (is_password && dropped > 0 && !may_drop_default(c)) return;
   if (log_change(c, *before, std::move(state))) c.reply.integer(static_cast<int64_t>(dropped));
