@@ -14,13 +14,6 @@ namespace {
 constexpr char kTlsHandshake = 0x16;  // no request begins so
 constexpr std::string_view kClosedByClient = "the client closed the connection";
 
-// A source may send a whole collection as one argument of up to 4 GiB, whatever its clients may
-// send. A gateway has applied the limit to each of its clients already.
-size_t query_buffer_limit(const ClientMemory::Client& client, const Options& options) {
-  constexpr size_t kLargestArgument = UINT32_MAX;
-  return options.resp_query_buffer_bytes + (client.carries_others() ? kLargestArgument : 0);
-}
-
 }  // namespace
 
 ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn)
@@ -120,8 +113,7 @@ IoResult ClientConn::read_more(std::string_view* input) {
   const size_t room = wanted > had ? std::min(wanted - had, most) : kBuffer;
   // Address space for further arguments spares a copy, but `ulimit -v` may make it scarce.
   constexpr size_t kArguments = 16;
-  const size_t reserved =
-      std::min(kArguments * std::max(had, wanted), query_buffer_limit(*this, clients_.options()));
+  const size_t reserved = std::min(kArguments * std::max(had, wanted), query_buffer_limit());
   char* place = nullptr;
   try {
     place = buffer_.room(room, reserved);
@@ -198,9 +190,11 @@ void ClientConn::end_input() {
   flush_soon();
 }
 
+size_t ClientConn::query_buffer_limit() const { return clients_.options().resp_query_buffer_bytes; }
+
 bool ClientConn::query_buffer_over_limit() {
   const size_t bytes = buffer_.size() + parser_.partial_arguments() * sizeof(std::string_view);
-  if (bytes <= query_buffer_limit(*this, clients_.options())) return false;
+  if (bytes <= query_buffer_limit()) return false;
   ++clients_.stats.query_buffer_closed;
   log_warning("client closed: its query buffer is over resp.query_buffer_bytes",
               {{"client", id_}, {"address", conn_->peer().to_string()}});

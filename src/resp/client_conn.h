@@ -75,6 +75,8 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   size_t buffer_memory() const;
   // Memory for what it has queued, watches or has subscribed to.
   virtual size_t state_memory() const { return 0; }
+  // A client that has sent more, and cannot run it, is closed.
+  virtual size_t query_buffer_limit() const;
   virtual ClientFacts facts() const = 0;
 
   void count_memory() final;

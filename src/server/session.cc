@@ -20,6 +20,8 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cache miss is nothing
+// A source sends all that one command changes as one argument.
+constexpr uint64_t kMostBytesOfSource = UINT32_MAX;
 // So much is sent within the turn: what many clients are told at its end had left the caches, and
 // took memory for all of them at once.
 constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
@@ -111,6 +113,10 @@ void Session::reset() {
   }
 }
 
+size_t Session::query_buffer_limit() const {
+  return FrontClient::query_buffer_limit() + (source != nullptr ? kMostBytesOfSource : 0);
+}
+
 ClientFacts Session::facts() const {
   ClientFacts facts = common_facts(blocked(), has_transaction() && transaction_->spoiled());
   if (in_multi) facts.queued = has_transaction() ? std::ssize(transaction_->commands()) : 0;
@@ -182,9 +188,8 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   batch.clear();
   // Before AUTH each command may change the limits for the next.
   const bool trusted = !front.access().needs_auth(*this);
-  // A source sends all that one command changes as one argument, which can have 4 GiB.
-  const ParserLimits limits{source != nullptr ? UINT32_MAX : server_.options().resp_max_bulk_bytes,
-                            trusted};
+  const ParserLimits limits{
+      source != nullptr ? kMostBytesOfSource : server_.options().resp_max_bulk_bytes, trusted};
   const size_t most = trusted ? Batch::kMaxRequests : 1;
   while (batch.size() < most) {
     const size_t first = args.size();

@@ -90,6 +90,7 @@ class Session final : public FrontClient, public CallOrigin {
   ClientClass client_class() const override {
     return follower != nullptr ? ClientClass::kReplica : FrontClient::client_class();
   }
+  size_t query_buffer_limit() const override;
   ClientFacts facts() const override;
   void refuse(const Command* command, std::string_view reason) override;
   bool log_in(Call& call, std::string_view name, std::string_view password) override {

@@ -1,4 +1,5 @@
 """The server as an operator and a careless client meet it: start, stop, bad input, limits."""
+import contextlib
 import os
 import pathlib
 import random
@@ -123,6 +124,16 @@ def test_too_few_file_descriptors():
         preexec=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (512, 512)))
     check_equal(code, 71)
     check("too few file descriptors" in error and "resp.max_clients" in error, error)
+
+
+def test_the_name_of_a_gateway_gives_no_larger_query_buffer():
+    with Server("resp.query_buffer_bytes=1mb") as server, server.client() as client:
+        client("CLIENT", "SETNAME", "holdfast-gateway")
+        client("PING")
+        with contextlib.suppress(OSError):
+            client("SET", "key", "x" * (4 << 20))
+        with server.client() as other:
+            check_equal(other("EXISTS", "key"), 0)
 
 
 def test_max_clients():

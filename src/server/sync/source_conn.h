@@ -43,8 +43,8 @@ struct SourceStream {
     kFollows,
   };
 
-  // A source may send a whole collection as one argument, so resp.max_bulk_bytes does not bound it.
-  // This is the most that the option can be.
+  // The source's resp.max_bulk_bytes bounds the strings in a value that it sends, and ours does
+  // not. This is the most that the option can be.
   static constexpr uint64_t kMaxBulkBytes = uint64_t{1} << 30;
 
   // The session calls this before it runs a request of `bytes`. `command` is null if it is unknown.
