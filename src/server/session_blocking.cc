@@ -63,12 +63,20 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   block(BlockReason::kKeys, timeout_ms);
   if (key_wait_->shard.serves()) return;
   // A replica tells nobody of its changes, so the session looks at its keys after each turn in
-  // which the shard has applied entries.
+  // which the shard has applied entries. With many keys it rests between two looks.
+  constexpr int64_t kFewKeys = 1000, kRestNsPerKey = 2000;
   HF_ASSERT(!key_wait_->command.has(kWrite));
-  answered_ = [this, seen_seq = Seq{0}, seen = uint64_t{0}](ReplyWriter&) mutable {
+  answered_ = [this, seen_seq = Seq{0}, seen = uint64_t{0},
+               next_ns = int64_t{0}](ReplyWriter&) mutable {
     const int64_t now_ms = server_.clock().wall_ms();
     const Seq seq = key_wait_->shard.last_seq();
-    if (front.paused(now_ms) || std::exchange(seen_seq, seq) == seq) return false;
+    if (front.paused(now_ms) || seq == seen_seq) return false;
+    const int64_t now_ns = server_.clock().mono_ns();
+    if (now_ns < next_ns) return false;
+    seen_seq = seq;
+    if (const auto keys = std::ssize(key_wait_->places); keys > kFewKeys) {
+      next_ns = now_ns + keys * kRestNsPerKey;
+    }
     const uint64_t version = version_of_keys(*key_wait_);
     if (std::exchange(seen, version) != version) run_again(now_ms);
     return false;  // run_again() has ended the wait if there was an answer.
