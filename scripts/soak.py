@@ -170,7 +170,7 @@ class ClusterTarget(Target):
         self.cluster.await_health()
         self.note_peak()
         coordinators, storage = self.nodes[:3], self.nodes[3:6]
-        self.victim = self.random.choice([*coordinators, *storage * 3])
+        self.victim = self.random.choice(storage if self.random.random() < 0.75 else coordinators)
 
     def send(self, requests: bytes) -> None:
         super().send(requests)

@@ -74,8 +74,8 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
     const int64_t now_ns = server_.clock().mono_ns();
     if (now_ns < next_ns) return false;
     seen_seq = seq;
-    if (const auto keys = std::ssize(key_wait_->places); keys > kFewKeys) {
-      next_ns = now_ns + keys * kRestNsPerKey;
+    if (const auto count = std::ssize(key_wait_->places); count > kFewKeys) {
+      next_ns = now_ns + count * kRestNsPerKey;
     }
     const uint64_t version = version_of_keys(*key_wait_);
     if (std::exchange(seen, version) != version) run_again(now_ms);
