@@ -1,6 +1,8 @@
 // See functions.h.
 #include "script/functions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 
@@ -339,10 +341,10 @@ std::string Functions::compile_missing() {
     }
     log_error("a library that was loaded before cannot be compiled",
               {{"library", name}, {"reason", error}});
-    missing = "ERR the library '" + name +
-              "' cannot be compiled now: try again if memory was short, or else replace or delete "
-              "it (" +
-              error + ")";
+    missing = fmt::format(
+        "ERR the library '{}' cannot be compiled now: try again if memory was short, or else "
+        "replace or delete it ({})",
+        name, error);
   }
   return missing;
 }

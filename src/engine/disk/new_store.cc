@@ -69,7 +69,7 @@ Status NewStore::clean_up_after(const Status& status) {
 // own metadata while a reply waits.
 void add_file_steps(const std::shared_ptr<NewStore>& store, int copy, uint64_t written,
                     uint64_t size, StoreSteps* steps) {
-  const auto add = [&](auto step) {
+  const auto add = [&](const auto& step) {
     steps->emplace_back([store, step] { return store->clean_up_after(step()); });
   };
   add([=] { return store->begin_file(copy, written); });
