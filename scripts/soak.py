@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Uses a server, a group, a cluster and Redis as one cache each, for a long time and with the same
-commands. Twice a minute, it kills a node of the cluster amid writes, and starts it again.
+"""Uses a server, a group and Redis as one cache each, for a long time and with the same commands.
+With --shapes cluster it uses a cluster, and twice a minute kills one of its nodes amid writes.
 
 It charts resident memory, disk and latency in build/soak. It fails if Holdfast refuses a command or
 gives a wrong reply, if one of its processes ever holds more than 1.2 times the limit plus 50 MB, or
@@ -34,7 +34,6 @@ TICK_S = 0.05
 SAMPLES = 180
 ROUNDS = 6  # Each has a burst, a backup and a flood of messages.
 KILL_EVERY_S = 30
-SHAPES = ("server", "group", "cluster")
 # By default, Redis starts only at 100 MB of waste, and takes a quarter of a core at most.
 DEFRAG = ["--activedefrag", "yes", "--active-defrag-ignore-bytes", "1mb",
           "--active-defrag-threshold-lower", "5", "--active-defrag-cycle-min", "10",
@@ -309,7 +308,8 @@ def main() -> None:
     parser.add_argument("--limit-mb", type=int, default=128, help="memory.limit")
     parser.add_argument("--rate-mb", type=float, default=4,
                         help="the most new data in a second, apart from bursts")
-    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=SHAPES)
+    parser.add_argument("--shapes", nargs="+", choices=("server", "group", "cluster"),
+                        default=("server", "group"))
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--dir", help="where the stores go; by default in $TMPDIR")
     options = parser.parse_args()
