@@ -38,7 +38,9 @@ Result<std::string> ask_whole_info(RespClient& server) {
 Result<std::map<int, uint64_t>> ask_databases(RespClient& server, int selected) {
   const Result<std::string> info = ask_whole_info(server);
   if (!info.ok()) return info.status();
-  std::map<int, uint64_t> found = keys_by_database(info.value());
+  const Result<RespValue> keyspace = server.ask_ok({"INFO", "keyspace"});
+  if (!keyspace.ok()) return keyspace.status();
+  std::map<int, uint64_t> found = keys_by_database(keyspace.value().text);
   if (info_field(info.value(), "holdfast_role") != "gateway") return found;
   int current = selected;
   for (int db = 0; db < kDbCount; ++db) {
