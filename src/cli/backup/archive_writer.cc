@@ -277,7 +277,7 @@ Status ArchiveWriter::add_small_files() {
     // That is the work of a program that cleans /tmp.
     return Status::io(fmt::format("{}/{} has vanished; start the backup again", directory(), name));
   }
-  // These come in their order, and only when nothing can fail, because none may be added twice.
+  // States are added in order, and only when nothing can fail, because none may be added twice.
   for (const auto& [since_ms, bytes] : new_states) {
     add(Type::kFile, place_ + "/" + SharedHistory::path_of(since_ms), 0, bytes);
   }

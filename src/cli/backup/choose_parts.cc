@@ -1,4 +1,4 @@
-// Which parts of a backup make up a moment, and which slots each has then: see backup_files.h.
+// Chooses the parts of a backup that make up a moment, with their slots: see backup_files.h.
 
 #include <fmt/format.h>
 
