@@ -1,6 +1,6 @@
 // OldReplies: drops the stored replies (store/outcomes.h) that no gateway will ask for any more.
 // Clients that have left would otherwise keep them in memory and in every checkpoint for good.
-// That their writes were done stays known.
+// The table still records that each write was done.
 //
 // Threads: the reactor's only.
 #pragma once
