@@ -22,6 +22,7 @@ namespace {
 constexpr size_t kBatchBytes = 256 << 10;
 constexpr size_t kBatchCommands = 4096;  // whose answers fit into any socket's buffers
 constexpr int kPatienceS = 60;           // a server may have to wait for its device
+constexpr int kEvictionDelayMs = 50;
 constexpr int kPauseMs = 100;
 constexpr int kMostPauses = kPatienceS * 1000 / kPauseMs;
 
@@ -279,8 +280,12 @@ Result<RespValue> BulkSender::run_everywhere(const std::vector<std::string>& wor
 
 Result<uint64_t> BulkSender::count_evicted() {
   if (const Status finished = finish(); !finished.ok()) return finished;
+  // A server makes room a few milliseconds after a write, not before its reply. Its timer for that
+  // is due when the PING arrives, so even a server that was stalled evicts before the next request.
+  ::poll(nullptr, 0, kEvictionDelayMs);
   uint64_t keys = 0;
   for (const auto& [address, node] : nodes_) {
+    if (const Result<RespValue> pong = node->client.ask({"PING"}); !pong.ok()) return pong.status();
     const Result<uint64_t> now = ask_evicted(node->client);
     if (!now.ok()) return now;
     keys += now.value() - std::min(now.value(), node->evicted_before);
