@@ -124,7 +124,10 @@ Status Shard::load(const RecoveredShard& recovered) {
 }
 
 Status Shard::load_records(const RecoveredShard& recovered) {
-  for (const auto& [db, count] : recovered.records) keyspace_.reserve(db, count);
+  // A cluster's shard has only some slots, and room in the others would never be given back.
+  if (!options_.replica.coordinated) {
+    for (const auto& [db, count] : recovered.records) keyspace_.reserve(db, count);
+  }
   // The log comes behind the records, and what it changes stays in memory.
   const auto is_short = [this] {
     return options_.memory_is_short && options_.memory_is_short(engine_.log_bytes());

@@ -328,6 +328,26 @@ def test_a_cluster_evicts_evenly_when_its_nodes_have_unequal_numbers_of_copies()
     evicts_evenly(nodes=4)
 
 
+def test_a_restarted_node_has_no_tables_for_slots_of_other_shards():
+    with Cluster(PATIENT, coordinators=1, storage=1, shards=3, replicas=1, gateways=1) as cluster:
+        cluster.whole()
+
+        def table_bytes():
+            return cluster.ask("s1", "MEMORY", "STATS")["db.0"]["overhead.hashtable.main"]
+
+        with cluster.client("g1", timeout=60) as c:
+            for start in range(0, 60_000, STEP):
+                c.pipeline([("SET", f"k{i}", 1) for i in range(start, start + STEP)])
+            check_equal(cluster.ask("s1", "SAVE", timeout=60), "OK")
+            before = table_bytes()
+            cluster.servers["s1"].kill()
+            cluster.servers["s1"].start()
+            cluster.whole()
+            check_equal(c("DBSIZE"), 60_000)
+        after = table_bytes()
+        check(after < 1.1 * before, f"the tables grew from {before} to {after} bytes")
+
+
 def test_a_cache_that_was_just_flushed_takes_writes():
     with Server("memory.policy=allkeys-lru", config="conf/memory.yaml") as server:
         with server.client(timeout=60) as c:
