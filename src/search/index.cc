@@ -36,6 +36,11 @@ Segment::Expiry expiry_of(const Object& object) {
   return {of_key_ms, std::min(of_key_ms, hash_next_expiry_ms(object.collection()))};
 }
 
+bool has_due_fields(const Object& object, int64_t now_ms) {
+  return object.type() == ObjectType::kHash && !object.cold() &&
+         hash_next_expiry_ms(object.collection()) <= now_ms;
+}
+
 bool is_mostly_dead(const Segment& segment) {
   return 2 * segment.living() < segment.size() || 2 * segment.dead_memory() > segment.memory();
 }
@@ -128,6 +133,34 @@ void Index::update(const KeyRef& key, bool needed) {
   const Object* object = keyspace_.find(db_, key);
   if (object != nullptr && object->type() != definition_->on) object = nullptr;
   if (object != nullptr && object->cold()) return await(key, *object, needed);
+  replace_row(key, object);
+}
+
+void Index::hide_due_fields(std::string_view key, int64_t now_ms) {
+  const KeyRef ref = keyspace_.key(key);
+  const Object* hash = keyspace_.find(db_, ref);
+  if (hash == nullptr || !has_due_fields(*hash, now_ms)) return update(ref);
+  const HashCopy live = without_due_fields(*hash, now_ms, keyspace_.limits());
+  replace_row(ref, hash_size(live->collection()) > 0 ? live.get() : nullptr);
+}
+
+// A row is due when the first of its fields is, so it lacks exactly those that expire earlier.
+const Object& Index::value_of(std::string_view key) {
+  shown_.reset();
+  const KeyRef ref = keyspace_.key(key);
+  const Object* object = keyspace_.find_value(db_, ref);
+  HF_ASSERT(object != nullptr);  // X2
+  if (!has_due_fields(*object, kNoFieldExpires - 1)) return *object;
+  const IndexedKey* entry = std::as_const(keys_).find(ref);
+  HF_ASSERT(entry != nullptr);
+  const int64_t hidden_by_ms = entry->segment->due_ms(entry->row) - 1;
+  if (!has_due_fields(*object, hidden_by_ms)) return *object;
+  shown_ = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
+  return *shown_;
+}
+
+// Without an object, the key leaves the index.
+void Index::replace_row(const KeyRef& key, const Object* object) {
   if (!awaited_.empty()) stop_awaiting(key.bytes);
   auto* place = keys_.find(key);
   IndexedKey* entry = place == nullptr ? nullptr : place->get();
@@ -359,12 +392,6 @@ bool Index::free_some() {
   lifetime_.end();
   if (!segments_.empty()) segments_.pop_back();
   return !segments_.empty();
-}
-
-const Object& value_of(Index& index, std::string_view key) {
-  const Object* object = index.keyspace().find_value(index.db(), index.keyspace().key(key));
-  HF_ASSERT(object != nullptr);  // X2
-  return *object;
 }
 
 }  // namespace holdfast::search

@@ -4,7 +4,8 @@
 // Invariants:
 //   X1  a key has at most one living row.
 //   X2  while complete(), each key that the definition covers has a living row of its present
-//       value, and no other key has one.
+//       value, and no other key has one. Fields that hide_due_fields() has hidden are no part of
+//       that value.
 //
 // A segment whose rows are mostly dead is *swept*: its living keys are indexed anew, and it is
 // freed. That can wait, until the dead rows take twice the memory of the living ones.
@@ -28,6 +29,7 @@
 #include "store/distinct_names.h"
 #include "store/keyspace.h"
 #include "store/linear_table.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast::search {
 
@@ -85,6 +87,12 @@ class Index {
   // Reads the values that could not be fetched, or with `all` any that are awaited, and waits for
   // the device. Throws ValueUnreadable.
   void read_awaited(bool all);
+  // Indexes a hash without its expired fields, where they may not be deleted. `key` may lie in the
+  // index's own entry.
+  void hide_due_fields(std::string_view key, int64_t now_ms);
+  // The value as its row has it, valid until the next call. Throws ValueUnreadable.
+  // REQUIRES: the key has a living row.
+  const Object& value_of(std::string_view key);
   bool complete() const { return !is_behind() && !builds() && needed_ == 0; }
   double built() const;  // from 0 to 1
 
@@ -123,6 +131,7 @@ class Index {
   RowPlace end() const;
   size_t catch_up_some();
   void update(const KeyRef& key, bool needed = true);
+  void replace_row(const KeyRef& key, const Object* object);
   bool amend_row(const IndexedKey& entry, const Object& object);
   std::string read_fields(const Object& object);
   void drop_large_values();
@@ -144,6 +153,7 @@ class Index {
   uint64_t next_number_ = 1;
   LinearTable<IndexedKey, KeyTraits> keys_;
   std::vector<FieldValues> values_;  // of the key at hand
+  HashCopy shown_;                   // what value_of() gave last, if it hid fields
   const std::shared_ptr<const bool> hold_ = std::make_shared<bool>();
   Failure last_failure_;
   bool is_advised_ = false;
@@ -160,8 +170,5 @@ class Index {
   size_t needed_ = 0, fetching_ = 0;  // of those
   Lifetime lifetime_;
 };
-
-// Throws ValueUnreadable. REQUIRES: the key has a living row.
-const Object& value_of(Index& index, std::string_view key);
 
 }  // namespace holdfast::search

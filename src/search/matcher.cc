@@ -35,7 +35,7 @@ float distance_of(Index& index, const Segment& segment, Row row, size_t field,
   const FieldRows& rows = segment.field(field);
   if (!rows.packed) return least_distance(definition.metric, vector, rows.vectors.of(row));
   if (rows.packed_starts[row] == rows.packed_starts[row + 1]) return NAN;
-  return distance_of(definition, value_of(index, segment.key(row)->name()), vector);
+  return distance_of(definition, index.value_of(segment.key(row)->name()), vector);
 }
 
 Matcher::Matcher(Index& index, const Window& window, const SlotSet* slots, Expansions& expansions,

@@ -62,7 +62,7 @@ void Search::add_part(Index& index, const std::shared_ptr<Segment>& segment,
   for (size_t i = 0; sorts_by_values() && i < part.matches.size(); ++i) {
     const Row row = part.matches[i].row;
     const Field& field = scan_.definition().fields[*sort_field_];
-    const Object& object = value_of(index, segment->key(row)->name());
+    const Object& object = index.value_of(segment->key(row)->name());
     if (auto text = sort_text(field, object)) part.texts[row] = std::move(*text);
   }
   choose_best(part);
@@ -165,7 +165,7 @@ void Search::read_next(uint64_t most_bytes) {
   }
   if (!needs_content(candidate)) return contents_.push_back({});
   const Object* object =
-      scan_.needs_values() ? &value_of(*candidate.index, candidate.name()) : nullptr;
+      scan_.needs_values() ? &candidate.index->value_of(candidate.name()) : nullptr;
   contents_.push_back(scan_.content_of(object, candidate.rank.distance, [&](size_t bytes) {
     content_bytes_ += bytes;
     if (content_bytes_ > most_bytes) throw std::length_error("results");

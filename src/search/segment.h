@@ -120,6 +120,9 @@ class Segment {
   bool has_expired(Row row, int64_t now_ms) const {
     return row < expiries_.size() && expiries_[row].of_key_ms <= now_ms;
   }
+  int64_t due_ms(Row row) const {
+    return row < expiries_.size() ? expiries_[row].due_ms : INT64_MAX;
+  }
   bool may_have_due(int64_t now_ms) const { return soonest_ms_ <= now_ms; }
   // The living rows whose key, or a field of it, has expired.
   Rows due_rows(int64_t now_ms);

@@ -150,7 +150,7 @@ void Aggregator::read_next() {
     missed_ = missed_ || phase_ == kAdvancing || phase_ == kReading;
     return;
   }
-  const Object& object = value_of(*part.index, key_of(part, at));
+  const Object& object = part.index->value_of(key_of(part, at));
   if (phase_ == kScanning) copy_inputs(part, at, object);
   if (phase_ != kScanning || misses_ > 0) contents_[match] = content_of(part, at, &object);
 }

@@ -107,4 +107,30 @@ TEST_CASE("due fields: a write during an import does not build on what has expir
   CHECK(f.run({"LRANGE", "list", "0", "-1"}) == "*1\r\n$3\r\nnew\r\n");
 }
 
+TEST_CASE("due fields: searches neither match nor return them") {
+  const Words searches[] = {{"FT.SEARCH", "i", "@d0:gone"},
+                            {"FT.SEARCH", "i", "-@d0:gone"},
+                            {"FT.SEARCH", "i", "*"},
+                            {"FT.SEARCH", "i", "@l0:{here}", "RETURN", "2", "d0", "l0"},
+                            {"FT.SEARCH", "i", "*", "SORTBY", "d0"},
+                            {"FT.AGGREGATE", "i", "*", "LOAD", "*"},
+                            {"FT.TAGVALS", "i", "l0"}};
+  for (const auto& [due, live] : {std::pair{1, 0}, {2, 3}, {600, 0}, {300, 400}}) {
+    CommandFixture held, plain;
+    begin_import(held);
+    for (CommandFixture* f : {&held, &plain}) {
+      REQUIRE(f->run({"FT.CREATE", "i", "SCHEMA", "d0", "TEXT", "l0", "TAG"}) == "+OK\r\n");
+      fill(*f, due, live);
+    }
+    const Seq before = held.shard().last_seq();
+    for (const Words& search : searches) {
+      INFO(search[0], " ", search[2], " with ", due, " due and ", live, " live");
+      const std::string reply = held.run(search);
+      CHECK(reply[0] == '*');
+      CHECK(lines_of(reply) == lines_of(plain.run(search)));
+    }
+    CHECK(held.shard().last_seq() == before);
+  }
+}
+
 }  // namespace holdfast::due_fields_test

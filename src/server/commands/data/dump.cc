@@ -17,6 +17,7 @@
 #include "server/sync/source_conn.h"
 #include "store/collection.h"
 #include "store/rdb/rdb_value.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
@@ -32,26 +33,13 @@ struct RestoreOptions {
   int64_t frequency = kNotGiven;
 };
 
-std::string dump_without_due_fields(CommandContext& c, const Object& hash) {
-  const CollectionLimits& limits = c.keyspace().limits();
-  std::string encoded, due;
-  kHashType.encode(hash.collection(), &encoded);
-  hash_take_due(hash.collection(), c.now_ms, UINT32_MAX, &due);
-  Reader payload(std::string_view(encoded).substr(1)), fields(due);
-  Collection rest = kHashType.create();
-  const bool decoded = kHashType.decode(static_cast<uint8_t>(encoded[0]), payload, limits, &rest);
-  HF_ASSERT(decoded);
-  kHashType.apply(EffectType::kHashDelete, fields, limits, &rest);
-  const std::unique_ptr<Object, decltype(&Object::destroy)> copy(
-      Object::create_collection({}, ObjectType::kHash, rest, 0), Object::destroy);
-  return dump_value(*copy);
-}
-
 void dump_command(CommandContext& c) {
   const Object* object = c.find_read(c.key(1));
   if (object == nullptr) return c.reply.null();
-  const bool hides = object->type() == ObjectType::kHash && LiveFields(c, object).hides_any();
-  c.reply.bulk(hides ? dump_without_due_fields(c, *object) : dump_value(*object));
+  HashCopy live;
+  if (object->type() == ObjectType::kHash && LiveFields(c, object).hides_any())
+    live = without_due_fields(*object, c.now_ms, c.keyspace().limits());
+  c.reply.bulk(dump_value(live ? *live : *object));
 }
 
 bool parse_restore_options(CommandContext& c, RestoreOptions* options) {

@@ -163,17 +163,23 @@ bool IndexCall::complete(search::Index& index) {
   return true;
 }
 
-// Returns how many keys have changed. On a replica none do, and the search leaves them out.
+// Returns how many keys have changed. Where nothing may be erased, as at a standby, the search
+// leaves out expired keys, and the index hides expired fields. That may add segments.
 size_t IndexCall::erase_due(const search::Source& source) {
   search::Index& index = *source.index;
   c_.bind_all(shard_of(index));
   size_t changed = 0;
-  for (const auto& segment : index.segments()) {
+  for (size_t i = 0, count = index.segments().size(); i < count; ++i) {
+    search::Segment* segment = index.segments()[i].get();
     for (const search::Row row : segment->due_rows(c_.now_ms)) {
       if (source.slots != nullptr && !(*source.slots)[segment->slot(row)]) continue;
       const size_t before = c_.shard().entry_bytes();
       c_.expire(index.db(), c_.keyspace().key(segment->key(row)->name()));
-      if (c_.shard().entry_bytes() != before && ++changed == kExpiredInStep) return changed;
+      if (c_.shard().entry_bytes() == before) {
+        if (segment->has_expired(row, c_.now_ms)) continue;
+        index.hide_due_fields(segment->key(row)->name(), c_.now_ms);
+      }
+      if (++changed == kExpiredInStep) return changed;
     }
   }
   return changed;
