@@ -9,8 +9,10 @@ says which commands the installed Redis no longer runs as 7.2 does, and `SETUP`,
 both first. HOLDFAST_DIFFERENTIAL_COMMANDS sets how many commands of a family are compared.
 """
 import importlib
+import io
 import os
 import pathlib
+import types
 
 from fixtures import chance
 from fixtures.harness import Client, Server, check, main, promise
@@ -65,13 +67,17 @@ def batch_of(generate, rng):
     return [(c, c) for c in commands]
 
 
+def elements(reply):
+    source = types.SimpleNamespace(file=io.BytesIO(reply))
+    return [raw_reply(source) for _ in range(int(source.file.readline()[1:]))]
+
+
 def exec_differs(module, queued, wanted, got):
-    """EXEC's reply is that of its commands: what has no order there has none here."""
-    wanted = in_our_words(wanted)
-    if leaves(wanted) == leaves(got):
-        return False
-    return getattr(module, "SKIP", None) is None or not any(
-        module.SKIP(c, wanted, got) for c in queued)
+    """EXEC's reply is that of its commands, and each is compared as if it had come alone."""
+    head = b"*%d\r\n" % len(queued)
+    if not (wanted.startswith(head) and got.startswith(head)):
+        return in_our_words(wanted) != got
+    return any(differs(module, *each) for each in zip(queued, elements(wanted), elements(got)))
 
 
 def same(family, protocol, seed):
@@ -95,7 +101,7 @@ def same(family, protocol, seed):
                 for number, (sent, command) in enumerate(batch):
                     wanted, got = raw_reply(theirs), raw_reply(ours)
                     name = words(command)[0].upper()
-                    differ = (exec_differs(module, [c for _, c in batch[:number]], wanted, got)
+                    differ = (exec_differs(module, [c for _, c in batch[1:number]], wanted, got)
                               if name == b"EXEC" else differs(module, command, wanted, got))
                     if differ:
                         different.setdefault(
