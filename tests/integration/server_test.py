@@ -253,12 +253,14 @@ def test_expiry_survives_restart():
         with server.client() as c:
             c("SET", "short", "v", "PX", 300)
             c("SET", "long", "v", "EX", 1000)
+            expiry = c("PEXPIRETIME", "long")
+            check(expiry > 0, expiry)
         server.kill()
         time.sleep(0.4)
         server.start()
         with server.client() as c:
             check_equal(c("GET", "short"), None)
-            check(990 < c("TTL", "long") <= 1000, "TTL")
+            check_equal(c("PEXPIRETIME", "long"), expiry)
 
 
 def test_verify_and_inspect():
