@@ -129,38 +129,16 @@ size_t Index::catch_up_some() {
 }
 
 // `key` may lie in the index's own entry.
-void Index::update(const KeyRef& key, bool needed) {
+void Index::update(const KeyRef& key, bool needed, int64_t hidden_by_ms) {
   const Object* object = keyspace_.find(db_, key);
   if (object != nullptr && object->type() != definition_->on) object = nullptr;
   if (object != nullptr && object->cold()) return await(key, *object, needed);
-  replace_row(key, object);
-}
-
-void Index::hide_due_fields(std::string_view key, int64_t now_ms) {
-  const KeyRef ref = keyspace_.key(key);
-  const Object* hash = keyspace_.find(db_, ref);
-  if (hash == nullptr || !has_due_fields(*hash, now_ms)) return update(ref);
-  const HashCopy live = without_due_fields(*hash, now_ms, keyspace_.limits());
-  replace_row(ref, hash_size(live->collection()) > 0 ? live.get() : nullptr);
-}
-
-// A row is due when the first of its fields is, so it lacks exactly those that expire earlier.
-const Object& Index::value_of(std::string_view key) {
-  shown_.reset();
-  const KeyRef ref = keyspace_.key(key);
-  const Object* object = keyspace_.find_value(db_, ref);
-  HF_ASSERT(object != nullptr);  // X2
-  if (!has_due_fields(*object, kNoFieldExpires - 1)) return *object;
-  const IndexedKey* entry = std::as_const(keys_).find(ref);
-  HF_ASSERT(entry != nullptr);
-  const int64_t hidden_by_ms = entry->segment->due_ms(entry->row) - 1;
-  if (!has_due_fields(*object, hidden_by_ms)) return *object;
-  shown_ = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
-  return *shown_;
-}
-
-// Without an object, the key leaves the index.
-void Index::replace_row(const KeyRef& key, const Object* object) {
+  HashCopy live;
+  if (object != nullptr && has_due_fields(*object, hidden_by_ms)) {
+    step_bytes_ += object->memory();
+    live = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
+    object = hash_size(live->collection()) > 0 ? live.get() : nullptr;
+  }
   if (!awaited_.empty()) stop_awaiting(key.bytes);
   auto* place = keys_.find(key);
   IndexedKey* entry = place == nullptr ? nullptr : place->get();
@@ -234,6 +212,30 @@ void Index::kill_row(const IndexedKey& entry) {
     open_ = nullptr;
   }
   to_sweep_.push_back(segment.number());
+}
+
+// --- expired fields ---
+
+size_t Index::hide_due_fields(std::string_view key, int64_t now_ms) {
+  step_bytes_ = 0;
+  hidden_by_ms_ = now_ms;
+  update(keyspace_.key(key), true, now_ms);
+  return step_bytes_;
+}
+
+// A row is due when the first of its fields is, so it lacks exactly those that expire earlier.
+const Object& Index::value_of(std::string_view key) {
+  shown_.reset();
+  const KeyRef ref = keyspace_.key(key);
+  const Object* object = keyspace_.find_value(db_, ref);
+  HF_ASSERT(object != nullptr);  // X2
+  if (!has_due_fields(*object, kNoFieldExpires - 1)) return *object;
+  const IndexedKey* entry = std::as_const(keys_).find(ref);
+  HF_ASSERT(entry != nullptr);
+  const int64_t hidden_by_ms = entry->segment->due_ms(entry->row) - 1;
+  if (!has_due_fields(*object, hidden_by_ms)) return *object;
+  shown_ = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
+  return *shown_;
 }
 
 // --- values on the device ---
@@ -360,7 +362,9 @@ void Index::sweep_some() {
        ++swept_.row) {
     const IndexedKey* entry = segment->key(static_cast<Row>(swept_.row));
     if (entry == nullptr) continue;
-    update(keyspace_.key(entry->name()), false);
+    // Hidden fields stay hidden, or the sweep and a search would undo each other's work for good.
+    update(keyspace_.key(entry->name()), false,
+           std::min(hidden_by_ms_, segment->due_ms(entry->row) - 1));
     ++moved;
   }
   // An emptied segment stays first, so that the next step frees it.

@@ -88,8 +88,8 @@ class Index {
   // the device. Throws ValueUnreadable.
   void read_awaited(bool all);
   // Indexes a hash without its expired fields, where they may not be deleted. `key` may lie in the
-  // index's own entry.
-  void hide_due_fields(std::string_view key, int64_t now_ms);
+  // index's own entry. Returns how many bytes it has read.
+  size_t hide_due_fields(std::string_view key, int64_t now_ms);
   // The value as its row has it, valid until the next call. Throws ValueUnreadable.
   // REQUIRES: the key has a living row.
   const Object& value_of(std::string_view key);
@@ -130,8 +130,7 @@ class Index {
   bool may_fetch() const;
   RowPlace end() const;
   size_t catch_up_some();
-  void update(const KeyRef& key, bool needed = true);
-  void replace_row(const KeyRef& key, const Object* object);
+  void update(const KeyRef& key, bool needed = true, int64_t hidden_by_ms = 0);
   bool amend_row(const IndexedKey& entry, const Object& object);
   std::string read_fields(const Object& object);
   void drop_large_values();
@@ -154,6 +153,7 @@ class Index {
   LinearTable<IndexedKey, KeyTraits> keys_;
   std::vector<FieldValues> values_;  // of the key at hand
   HashCopy shown_;                   // what value_of() gave last, if it hid fields
+  int64_t hidden_by_ms_ = 0;         // the time of the last hide_due_fields()
   const std::shared_ptr<const bool> hold_ = std::make_shared<bool>();
   Failure last_failure_;
   bool is_advised_ = false;

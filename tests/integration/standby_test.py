@@ -135,6 +135,20 @@ def test_a_standby_without_its_source_hides_expired_fields():
         check_equal((c("HKEYS", "h"), c("HTTL", "h", "FIELDS", 1, "token")), ([b"other"], [-2]))
 
 
+def test_a_search_that_hides_many_expired_texts_comes_to_an_end():
+    """An import holds the fields back, as a source does. Their rows are swept amid the search."""
+    keys, text = 2000, " ".join(f"w{i}" for i in range(300))
+    with Server() as server, server.client() as c, server.client() as importer:
+        check_equal(c("FT.CREATE", "i", "SCHEMA", "text", "TEXT", "kind", "TAG"), "OK")
+        check_equal(importer("CLIENT", "IMPORT-SOURCE", "ON"), "OK")
+        for i in range(keys):
+            importer.pipeline([("HSET", i, "kind", "a", "text", text),
+                               ("HPEXPIRE", i, 1, "FIELDS", 1, "text")])
+        wait_for("the last field to expire", lambda: c("HGET", keys - 1, "text") is None)
+        check_equal(c("FT.SEARCH", "i", "@kind:{a}", "LIMIT", 0, 0), [keys])
+        check_equal(c("FT.SEARCH", "i", "w1", "LIMIT", 0, 0), [0])
+
+
 def test_a_backup_has_no_moment_within_a_load():
     with redis() as old, Client(old.port) as theirs, Server() as server, Server() as target, \
             target.client() as c:

@@ -15,7 +15,7 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kIndexSliceNs = 500'000;
-constexpr size_t kExpiredInStep = 128;
+constexpr size_t kExpiredInStep = 128, kHiddenBytesInStep = 256 << 10;
 
 }  // namespace
 
@@ -168,7 +168,7 @@ bool IndexCall::complete(search::Index& index) {
 size_t IndexCall::erase_due(const search::Source& source) {
   search::Index& index = *source.index;
   c_.bind_all(shard_of(index));
-  size_t changed = 0;
+  size_t changed = 0, hidden_bytes = 0;
   for (size_t i = 0, count = index.segments().size(); i < count; ++i) {
     search::Segment* segment = index.segments()[i].get();
     for (const search::Row row : segment->due_rows(c_.now_ms)) {
@@ -177,9 +177,9 @@ size_t IndexCall::erase_due(const search::Source& source) {
       c_.expire(index.db(), c_.keyspace().key(segment->key(row)->name()));
       if (c_.shard().entry_bytes() == before) {
         if (segment->has_expired(row, c_.now_ms)) continue;
-        index.hide_due_fields(segment->key(row)->name(), c_.now_ms);
+        hidden_bytes += index.hide_due_fields(segment->key(row)->name(), c_.now_ms);
       }
-      if (++changed == kExpiredInStep) return changed;
+      if (++changed == kExpiredInStep || hidden_bytes >= kHiddenBytesInStep) return changed;
     }
   }
   return changed;
