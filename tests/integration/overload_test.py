@@ -297,15 +297,6 @@ def test_the_node_of_such_a_script_starts_anew_if_nobody_can_take_over():
             check_equal([c("GET", "kept"), c("EXISTS", "a")], [b"v", 0], f"the keys of {name}")
 
 
-def test_a_script_is_ended_while_it_takes_a_long_reply():
-    """Lua hashes these strings alike, so it needs quadratic time for them."""
-    with Group(PATIENT, "cluster.busy_timeout_ms=300") as group, group.client(group.primary()) as c:
-        for part in range(100):
-            c("RPUSH", "jobs", *(f"{part:03}{n:03}{'x' * 500}" for n in range(1000)))
-        script = "return #redis.call('lrange', KEYS[1], 0, -1)"
-        check("so it was ended" in c.error("EVAL", script, 1, "jobs"), "the script's reply")
-
-
 def test_a_script_that_fails_by_itself_keeps_its_writes_as_in_redis():
     with Group(PATIENT) as group, group.client(group.primary()) as c:
         c.error("EVAL", "redis.call('incr', KEYS[1]) error('no')", 1, "a")

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <lua.hpp>
 #include <string>
@@ -228,16 +229,22 @@ TEST_CASE("eval: the arguments of a call count as the script's memory") {
   CHECK(has(call("'ft.search', 'i', '*', 'return', 10", 10), "not enough memory"));
 }
 
-TEST_CASE("eval: a script can be ended while its result is written") {
+TEST_CASE("eval: a script can be ended while it takes a long reply, or its result is written") {
+  constexpr size_t kElements = 10'000;
   struct Killer final : ScriptHost {
-    std::string call(std::span<const std::string_view>, ReplyWriter&) override { return {}; }
+    std::string call(std::span<const std::string_view>, ReplyWriter& reply) override {
+      reply.array(kElements);
+      for (size_t i = 0; i < kElements; ++i) reply.bulk("job");
+      return {};
+    }
     std::optional<bool> permits(std::span<const std::string_view>) const override { return {}; }
     std::string_view interrupt() override { return ++looks < 5 ? "" : "killed"; }
     int looks = 0;
   };
   Surroundings around;
   Scripts scripts(around.limits);
-  for (const char* text : {"local t = {set = {}} for i = 1, 4 do t = {t, t} end return t",
+  for (const char* text : {"return #redis.call('lrange', 'jobs', 0, -1)",
+                           "local t = {set = {}} for i = 1, 4 do t = {t, t} end return t",
                            "local t = {} for i = 1, 14 do t = {t, t} end return t"}) {
     Killer killer;
     Output output;
@@ -246,7 +253,8 @@ TEST_CASE("eval: a script can be ended while its result is written") {
     std::string error, written;
     scripts.run(*scripts.load(text, &error), {killer, {}, {}, reply});
     output.copy_to(&written);
-    CHECK(written.substr(0, 30) == "+OK\r\n-ERR killed\r\n");
+    CHECK(written.starts_with("+OK\r\n-ERR killed"));
+    CHECK(std::ranges::count(written, '\n') == 2);
     CHECK(killer.looks == 5);
   }
 }
