@@ -185,10 +185,14 @@ def test_a_replica_runs_reading_scripts_and_waits_for_entries():
             check_equal(c.pipeline([["MULTI"], ["FCALL_RO", "get", 1, "k"], ["EXEC"]])[-1], [b"v"])
             check("read-only" in c.error("EVAL_RO", "redis.call('del', KEYS[1])", 1, "k"), "DEL")
 
-            for entry in b"1-1", b"2-1":  # The stream does not exist at first.
-                read = pool.submit(c, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+            # The stream does not exist at first. With many streams the replica rests after each
+            # look, and must not miss an entry that comes meanwhile.
+            for entry, others in (b"1-1", 0), (b"2-1", 0), (b"3-1", 100_000):
+                keys = ["s", *(f"{{s}}{n}" for n in range(others))]
+                read = pool.submit(c, "XREAD", "BLOCK", 0, "STREAMS", *keys, *"$" * len(keys))
                 wait_for("the wait",
                          lambda: b"blocked_clients:1" in cluster.ask(replica, "INFO", "clients"))
+                p("SET", "k", "v")
                 p("XADD", "s", entry, "f", "v")
                 check_equal(read.result(30), [[b"s", [[entry, [b"f", b"v"]]]]])
 
