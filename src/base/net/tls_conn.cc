@@ -149,6 +149,7 @@ void TlsConn::begin() {
 
 void TlsConn::shake() {
   if (!terms_.dialled && !shared_.turns.free()) return wait_for_turn();
+  more_ = false;
   const int64_t begun_ns = reactor_->clock().mono_ns();
   ERR_clear_error();
   const int done = SSL_do_handshake(ssl_.get());
@@ -174,6 +175,7 @@ void TlsConn::wait_for_turn() {
   inner_->want_read(false);
   const auto resume = [this] {
     waits_for_turn_ = false;
+    more_ = true;  // The owner may not read now, and the greeting has left the socket.
     inner_->want_read(want_read_);
     call();
   };

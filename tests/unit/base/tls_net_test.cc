@@ -442,4 +442,30 @@ TEST_CASE("tls: handshakes take a part of a turn, and nodes go first") {
   CHECK(order == "Ncba");
 }
 
+TEST_CASE("tls: a handshake goes on if its turn came while the owner did not read") {
+  RealTls world;
+  const TlsOptions options = world.files.options();
+  TlsTerms terms;
+  terms.context = TlsContext::make(options, TlsFiles::read(world.disk, options).value()).value();
+  terms.certificate = Demand::kNo;
+  std::unique_ptr<Echo> end;
+  const auto listener = world.net.listen(kAnyPort, {}, [&](std::unique_ptr<Conn> socket) {
+    end = std::make_unique<Echo>(std::make_unique<TlsConn>(world.shared, std::move(socket), terms));
+    end->conn->want_read(false);
+  });
+  const auto client = world.client(listener.value()->address());
+  client->send("hello");
+  REQUIRE(world.run_until([&] { return end != nullptr; }));
+  world.run_for(20);
+
+  // This read takes the client's greeting from the socket, but the turn has no time left for it.
+  REQUIRE(world.shared.turns.free());
+  world.shared.turns.used(kNsPerSecond);
+  end->on_readable();
+  world.run_for(20);
+
+  end->conn->want_read(true);
+  CHECK(world.run_until([&] { return client->received == "hello"; }));
+}
+
 }  // namespace holdfast::tls_net_test
