@@ -339,7 +339,11 @@ def test_removed_files_stop_only_writes():
         for key in "ab":  # one of each process
             wait_for("a refusal", lambda k=key: "were removed" in str(
                 client.pipeline([("INCRBY", k, 0)])[0]))
-        check_equal(client("MGET", "a", "b"), [b"1", b"2"])
+        for _ in range(20):  # The sockets' files are gone too, and each XREAD BLOCK needs a link.
+            with server.client() as other:
+                check_equal(other("MGET", "a", "b"), [b"1", b"2"])
+                for key in "{a}s", "{b}s":
+                    check_equal(other("XREAD", "BLOCK", 1, "STREAMS", key, "$"), None)
         check(b"Start again" not in client("INFO", "health"), "the advice")
 
 

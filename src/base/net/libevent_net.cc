@@ -254,8 +254,10 @@ Result<std::unique_ptr<Listener>> LibeventNet::listen_at(const Address& address,
 
 Result<std::unique_ptr<Conn>> LibeventNet::connect(const Address& wanted) {
   const auto shortcut = shortcuts_.find(wanted.to_string());
-  const Address address =
-      shortcut == shortcuts_.end() ? wanted : Address::unix_socket(shortcut->second);
+  // Somebody may have removed the socket's file, which leaves only the long way to its listener.
+  const bool is_short =
+      shortcut != shortcuts_.end() && ::access(shortcut->second.c_str(), F_OK) == 0;
+  const Address address = is_short ? Address::unix_socket(shortcut->second) : wanted;
   std::vector<SocketAddress> candidates;
   if (address.is_unix()) {
     auto one = resolve(address, false);
