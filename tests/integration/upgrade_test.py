@@ -282,18 +282,20 @@ def test_a_rule_that_the_old_version_does_not_know_waits_for_the_finish():
 
 
 def test_searches_give_the_same_answers_throughout_an_upgrade():
+    """There are just enough keys for pages beyond hit 64, which a gateway fetches in two rounds.
+    An unoptimised old node takes 15 ms for each key, and gives up after 5 s."""
     if not old_knows("FT.AGGREGATE"):
         return
     questions = [line.split() for line in (
         "FT.AGGREGATE i word ADDSCORES LOAD 1 @__key APPLY @n*2 AS x SORTBY 2 @n DESC MAX 12",
         "FT.AGGREGATE i * GROUPBY 1 @tag REDUCE AVG 1 @n AS mean SORTBY 1 @mean",
-        "FT.AGGREGATE i * LOAD 1 @text SORTBY 1 @n LIMIT 150 5", "FT.SEARCH i @tag:{$5|T1}",
-        "FT.SEARCH i word WITHSCORES LIMIT 90 10", "FT.SEARCH i * SORTBY n")]
+        "FT.AGGREGATE i * LOAD 1 @text SORTBY 1 @n LIMIT 72 5", "FT.SEARCH i @tag:{$5|T1}",
+        "FT.SEARCH i word WITHSCORES LIMIT 60 10", "FT.SEARCH i * SORTBY n")]
     with LocalCluster(old_binary()) as cluster:
         with Client(cluster.port("g1")) as c:
             c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC", "tag", "TAG", "text", "TEXT")
             c.pipeline([("HSET", i, "n", i, "tag", f"T{i % 7}", "text", "word " * (1 + i % 5))
-                        for i in range(200)])
+                        for i in range(80)])
             wanted = c.pipeline(questions)
         for binary, name in ((BINARY, "g1"), (BINARY, "s1"), (BINARY, "s2"), (old_binary(), "g1"),
                              (BINARY, "s3"), (BINARY, "g1")):
