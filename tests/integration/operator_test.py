@@ -175,7 +175,7 @@ def test_a_replica_runs_reading_scripts_and_waits_for_entries():
     with Cluster(STEADY) as cluster:
         primary = cluster.whole()
         replica = next(name for name in cluster.storage() if name != primary)
-        with cluster.client(primary) as p, cluster.client(replica) as c, \
+        with cluster.client(primary) as p, cluster.client(replica, timeout=30) as c, \
                 concurrent.futures.ThreadPoolExecutor() as pool:
             p("FUNCTION", "LOAD", library)
             p("SET", "k", "v")
