@@ -130,6 +130,16 @@ def test_it_finds_the_next_primary_of_a_group():
             following.end()
 
 
+def test_a_single_backup_waits_while_the_map_names_a_dead_primary():
+    with Cluster(PATIENT, coordinators=1, gateways=1) as cluster, Server() as target:
+        cluster.whole()
+        cluster.ask("g1", "SET", "a", 1, timeout=30)
+        place = cluster.directory / "backup"
+        cluster.servers[cluster.primary()].kill()
+        holdfast("backup", place, "--port", cluster.ports["g1"])
+        check_equal(restored(place, target), [0, 0, 1])
+
+
 def test_a_path_on_another_host_is_refused_or_warned_of():
     with Server() as server, tempfile.TemporaryDirectory() as home:
         def back_up(path):

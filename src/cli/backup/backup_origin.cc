@@ -114,14 +114,18 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
     const std::string address = shard.primary.to_string();
     if (origin.address.empty()) origin.address = address;
     RespClient client(credentials);
-    if (const Status status = client.connect(shard.primary.host, shard.primary.port); !status.ok())
-      return status;
+    // The node may have failed, or the shard may have left it, since the map was made.
+    const auto is_gone = [&](std::string_view why) {
+      return Status::unavailable(fmt::format("there is no primary at {}: {}", address, why));
+    };
+    const Status connected = client.connect(shard.primary);
+    if (!connected.ok()) return is_gone(connected.message());
     std::vector<std::string> words = {"SHARD", "INFO"};
     if (shard.shard != 0) words.push_back(std::to_string(shard.shard));
     const Result<RespValue> info = client.ask(words);
-    if (!info.ok()) return info.status();
+    if (!info.ok()) return is_gone(info.status().message());
     origin.told &= !is_forbidden(info.value());
-    if (info.value().error() && origin.told) return Status::unavailable(info.value().text);
+    if (info.value().error() && origin.told) return is_gone(info.value().text);
     // A node that has just started may list no members yet, not even itself.
     const std::string& own = info.value().field("store").text;
     if (!own.empty() && own != hex16(0)) stores.insert(own);
@@ -129,7 +133,8 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
       const std::string& store = member.field("store").text;
       stores.insert(store == hex16(0) ? address : store);
     }
-    if (const Status asked = ask_besides(client, &besides, &origin.told); !asked.ok()) return asked;
+    const Status asked = ask_besides(client, &besides, &origin.told);
+    if (!asked.ok()) return is_gone(asked.message());
   }
   origin.stores.assign(stores.begin(), stores.end());
   origin.besides.assign(besides.begin(), besides.end());
