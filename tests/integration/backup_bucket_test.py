@@ -65,6 +65,7 @@ def test_every_command_takes_a_bucket_as_people_write_it():
             holdfast("backup", "S3://backups/a b/", "--port", server.port)
         place = "s3://backups/a b"
         before = store.objects("a b/packs")
+        time.sleep(1)  # The second copy must reach back as far as --prune says.
         check("removed" in holdfast("backup", place, "--prune", "1s", "--port", server.port), "")
         check(before[0] not in store.objects("a b/packs"), "the first copy is still there")
         holdfast("export", place, server.directory / "all.rdb")
