@@ -75,6 +75,9 @@ void ClusterWorld::cut_off_from_members(ClusterNode& node, int64_t ms) {
 // What was told and is not on stable media is lost with the power that goes a moment later.
 void ClusterWorld::sends(ClusterNode& node, const Message& message) {
   if (!strangers_) seen_[message.shard].told.sends(message);
+  if (const auto* prepare = std::get_if<Prepare>(&message.body)) {
+    if (Shard* shard = node.shard(message.shard)) look_at_chunks(*shard, prepare->entries);
+  }
   if (calm_ || std::ranges::find(enabled_, kAfterVotes) == enabled_.end()) return;
   const auto* vote = std::get_if<Vote>(&message.body);
   const bool asks = std::holds_alternative<VoteRequest>(message.body);

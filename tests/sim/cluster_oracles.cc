@@ -131,6 +131,28 @@ void ClusterWorld::compare_contents(const ClusterNode& node, Shard& shard) {
   if (!wrong.empty()) throw Violation("C3: " + node.host() + " is wrong about " + wrong);
 }
 
+// C36. C1 finds this only if a failover parts the two entries, and the chunk cannot be repeated.
+// Committed entries are left out, because they may be of a time when the shard had those slots.
+void ClusterWorld::look_at_chunks(Shard& shard, const Bytes& entries) {
+  const MovePart& part = shard.keyspace().catalog().holdings().part;
+  if (part.role != MovePart::kPulls) return;
+  size_t at = 0;
+  visit_headers(entries, [&](const EntryHeader& header) {
+    const std::string_view entry = entries.from(std::exchange(at, at + header.length));
+    if (header.seq <= shard.commit_seq() || header.kind != EntryKind::kEffects) return true;
+    bool brings_keys = false, has_progress = false;
+    (void)read_checked_effects(
+        entry.substr(0, header.length), shard.keyspace(), [&](const Effect& effect) {
+          has_progress |= effect.type == EffectType::kHold;
+          brings_keys |=
+              has_key(effect.type) && part.slots.has(owning_slot(effect.db, effect.key.slot));
+        });
+    if (!brings_keys || has_progress) return true;
+    throw Violation("C36: entry " + std::to_string(header.seq) + " of shard " +
+                    std::to_string(shard.id()) + " has keys of a move without its progress");
+  });
+}
+
 // What the coordinators have committed, and whether the nodes act on nothing else.
 void ClusterWorld::look_at_map() {
   const auto check = [&](ShardId id, const View& view) {

@@ -47,6 +47,7 @@
 //   C26 each search equals a full scan at a moment between its request and its reply (searcher.h)
 //   C27 in the end no node has a lock, a pledge or a decision of a cross-shard transaction
 //   C33 a deposed primary does not restart its node
+//   C36 an entry that brings keys of a move also says how far the move has come (M5)
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -264,6 +265,7 @@ class ClusterWorld {
   void compare_contents(const ClusterNode& node, Shard& shard);
   void watch_checkpoints(const ClusterNode& node, const Shard& shard);
   void look_at_map();
+  static void look_at_chunks(Shard& shard, const Bytes& entries);
   bool converged();
   bool converged(ShardId shard, const std::vector<Member>& members);
   bool slots_at_rest(const ClusterMap& map);
