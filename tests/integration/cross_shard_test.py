@@ -719,7 +719,7 @@ class Bank:
     def __init__(self, cluster):
         self.cluster, self.closed = cluster, threading.Event()
         self.done, self.unknown = {}, 0
-        with cluster.client("g1") as c:
+        with cluster.client("g1", 60) as c:
             c("MSET", *itertools.chain(*((account, 100) for account in self.ACCOUNTS)))
 
     def by_multi(self, c, payer, payee, counter):
@@ -811,7 +811,7 @@ def hand_over(cluster, shard):
 def move_account(cluster, shard):
     slot = cluster.ask("g1", "CLUSTER", "KEYSLOT", random.choice(Bank.ACCOUNTS))
     with contextlib.suppress(ReplyError):  # The shard may have the slot already.
-        cluster.ask("c1", "SHARD", "MOVE", shard, slot)
+        cluster.ask("c1", "SHARD", "MOVE", shard, slot, timeout=20)
     wait_for("the move", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 

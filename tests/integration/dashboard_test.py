@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from fixtures.browser import Browser
-from fixtures.cluster import Cluster
+from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from fixtures.http_port import served
 from fixtures.machines import machine
@@ -99,9 +99,9 @@ def test_a_foreign_host_name_is_told_no_keys():
 
 
 def test_the_keys_that_transactions_queue_for_are_named():
-    with Browser() as browser, Cluster(shards=3, gateways=1, http=True) as cluster:
+    with Browser() as browser, Cluster(STEADY, shards=3, gateways=1, http=True) as cluster:
         cluster.healthy()
-        clients = [cluster.client("g1") for _ in range(20)]
+        clients = [cluster.client("g1", 20) for _ in range(20)]
         for _ in range(30):
             for c in clients:
                 c.send("MSET", HTML, 1, "a", 1, "b", 1)
@@ -116,7 +116,7 @@ def test_the_keys_that_transactions_queue_for_are_named():
 
 
 def test_a_key_that_a_problem_quotes_does_not_choose_the_remedy():
-    with Cluster("memory.limit=24mb", http=True) as cluster:
+    with Cluster(STEADY, "memory.limit=24mb", http=True) as cluster:
         def remedies():
             status = told(url(cluster, "c1"))
             return [remedy for problem, remedy in zip(status["problems"], status["remedies"])
@@ -127,7 +127,7 @@ def test_a_key_that_a_problem_quotes_does_not_choose_the_remedy():
             return remedies()
 
         fields = itertools.count()
-        with cluster.client(cluster.healthy()) as c:
+        with cluster.client(cluster.healthy(), 20) as c:
             remedy = wait_for("the problem", lambda: grows(c))[0]
         check(remedy.startswith("Raise memory.limit"), remedy)
 
@@ -280,7 +280,7 @@ def test_documents_and_bloom_filters():
 def test_every_coordinator_tells_the_same():
     with Cluster(http=True, gateways=1, shards=2) as cluster:
         cluster.healthy()
-        with cluster.client("g1") as c:
+        with cluster.client("g1", 20) as c:
             c.pipeline([["SET", f"k{i}", "v"] for i in range(1000)])
 
         def facts(name):

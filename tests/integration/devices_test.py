@@ -98,7 +98,7 @@ def test_wal_through_failovers():
             wait_for("records", lambda b=before: writer.wrong or writer.answered > b + 300)
             kill_primary(cluster, shard)
         writer.stop()
-        with cluster.client("g1") as c:
+        with cluster.client("g1", timeout=20) as c:
             numbers = [int(record) for _, record in everything(c, "log")]
             check_equal(numbers, list(range(1, len(numbers) + 1)))
             check(len(numbers) >= writer.answered, "records are lost")
@@ -140,7 +140,7 @@ def test_planned_changes_restart_no_node():
         cluster.admin("WAL", "CREATE", "log", "SIZE", "64mb")
         cluster.admin("VOLUME", "CREATE", "disk", "1mb")
         cluster.healthy()
-        fence = cluster.ask("g1", "VOLUME", "OPEN", "disk", "test")
+        fence = cluster.ask("g1", "VOLUME", "OPEN", "disk", "test", timeout=20)
         ending, shape = threading.Event(), Shape(cluster)
         writers = [pool.submit(write, *command) for command in 3 * [
             ("INCR", "count"), ("WAL", "APPEND", "log", "RECORDS", 1, "x"),

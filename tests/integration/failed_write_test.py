@@ -10,7 +10,7 @@ import threading
 import time
 
 from fixtures.harness import (BINARY, ROOT, ReplyError, Server, check, check_equal, main, promise,
-                              run)
+                              run, wait_for)
 
 CLIENTS = 4
 PIPELINE = 8
@@ -95,6 +95,7 @@ def fail_under_load(file, nth):
     with failing_server(file, nth) as (server, trigger):
         writers = [Writer(server, number, nth) for number in range(CLIENTS)]
         time.sleep(0.3)
+        wait_for("acknowledged writes", lambda: sum(len(w.acked) for w in writers) > 100)
         trigger.touch()
         check_stopped(server, file)
         for writer in writers:
