@@ -131,12 +131,18 @@ def test_it_finds_the_next_primary_of_a_group():
 
 
 def test_a_single_backup_waits_while_the_map_names_a_dead_primary():
-    with Cluster(PATIENT, coordinators=1, gateways=1) as cluster, Server() as target:
+    with Cluster(PATIENT, coordinators=1, storage=1, replicas=1) as cluster, Server() as target:
         cluster.whole()
-        cluster.ask("g1", "SET", "a", 1, timeout=30)
+        cluster.ask("s1", "SET", "a", 1, timeout=30)
         place = cluster.directory / "backup"
-        cluster.servers[cluster.primary()].kill()
-        holdfast("backup", place, "--port", cluster.ports["g1"])
+        cluster.servers["s1"].kill()
+        with subprocess.Popen([BINARY, "backup", place, "--port", str(cluster.ports["c1"])],
+                              stderr=subprocess.PIPE, text=True) as backup:
+            told = backup.stderr.readline()
+            check(told.startswith("waiting: there is no primary at"), told)
+            cluster.servers["s1"].start()
+            told = backup.communicate()[1]
+        check_equal(backup.returncode, 0, told)
         check_equal(restored(place, target), [0, 0, 1])
 
 
