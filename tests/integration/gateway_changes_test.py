@@ -3,8 +3,9 @@ majority. exactly_once_test.py does the same for writes with keys."""
 import contextlib
 import signal
 import socket
+import time
 
-from fixtures.cluster import Cluster
+from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of, tag_in
 from fixtures.harness import Client, ReplyError, check, check_equal, info, main, wait_for
 
@@ -180,6 +181,20 @@ def test_a_shard_without_a_majority_holds_up_no_other():
         for name in gone:
             cluster.servers[name].process.send_signal(signal.SIGCONT)
         wait_for("the shard to be back", lambda: other("GET", stuck) in (b"1", b"2"))
+
+
+def test_a_primary_that_stays_away_does_not_flood_the_log():
+    with Cluster(STEADY, coordinators=1, storage=1, replicas=1, gateways=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", timeout=30) as c:
+            c("SET", "k", 1)
+            gateway, began = cluster.servers["g1"], time.monotonic()
+            cluster.servers["s1"].kill()
+            c.send_raw(Client.encode("GET", "k"))
+            wait_for("a suspicion", lambda: "is suspected" in gateway.log())
+            time.sleep(1)
+            lines = gateway.log().count("is suspected")
+            check(lines <= 1 + time.monotonic() - began, f"{lines} lines")
 
 
 if __name__ == "__main__":

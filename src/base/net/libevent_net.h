@@ -37,7 +37,7 @@ class LibeventNet final : public Net {
   void share_port(uint16_t port) {
     if (port != 0) shared_ports_.insert(port);
   }
-  // Connections to `address`, "HOST:PORT", go to the unix socket at `path` instead.
+  // Connections to `address`, "HOST:PORT", go to the unix socket at `path` while that is there.
   void add_shortcut(const std::string& address, const std::string& path) {
     shortcuts_[address] = path;
   }

@@ -126,13 +126,16 @@ void Nodes::trouble(const std::string& address) {
   int64_t& last = last_report_ns_[address];
   const int64_t now_ns = clock().mono_ns();
   if (last != 0 && now_ns - last < kTickNs) return;
+  const bool is_news = last == 0 || now_ns - last > kNsPerSecond;
   last = now_ns;
   const ClusterMap& map = topology.map();
   for (const ClusterShard& shard : map.shards) {
     const NodeRecord* primary = map.node(shard.primary().node);
     if (primary == nullptr || primary->resp_address != address) continue;
     ++context.stats.suspects;
-    log_info("a primary is suspected", {{"shard", uint64_t{shard.id}}, {"node", address}});
+    if (is_news) {
+      log_info("a primary is suspected", {{"shard", uint64_t{shard.id}}, {"node", address}});
+    }
     hooks_.on_suspect(shard.id, primary->id);
   }
 }
