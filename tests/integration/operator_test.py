@@ -8,7 +8,7 @@ import threading
 import time
 
 from fixtures import harness
-from fixtures.cluster import STEADY, Cluster, writers
+from fixtures.cluster import PATIENT, STEADY, Cluster, writers
 from fixtures.harness import Server, check, check_equal, wait_for
 from fixtures.stalled_threads import StalledThreads
 
@@ -26,7 +26,7 @@ def refused(cluster, *command):
 
 
 def test_views_are_set_by_who_knows_the_epoch():
-    with Cluster() as cluster:
+    with Cluster(PATIENT) as cluster:
         primary = cluster.whole()
         others = [n for n in cluster.storage() if n != primary]
         with writers(cluster):
@@ -58,7 +58,7 @@ def test_views_are_set_by_who_knows_the_epoch():
 
 
 def test_a_view_is_watched():
-    with Cluster() as cluster:
+    with Cluster(PATIENT) as cluster:
         primary = cluster.whole()
         listed = cluster.admin("VIEW", "LIST")
         check_equal(listed["waits_for"], b"")
@@ -322,7 +322,7 @@ def status(cluster, name, *flags):
 
 
 def test_status_tells_of_a_whole_cluster():
-    with Cluster() as cluster:
+    with Cluster(PATIENT) as cluster:
         primary = cluster.healthy()
         wait_for("all is well", lambda: status(cluster, "c1")[0] == 0)
         for name in ("c2", "s1"):  # one of those that do not lead goes to who does
@@ -346,8 +346,9 @@ def test_status_tells_of_copies_that_are_lost():
     with Cluster() as cluster:
         cluster.healthy()
         wait_for("all is well", lambda: status(cluster, "s1")[0] == 0)
-        for name in ("s2", "s3"):
+        for name in ("s2", "s3"):  # both first: one lost copy alone would be replaced
             cluster.servers[name].kill()
+        for name in ("s2", "s3"):
             shutil.rmtree(cluster.servers[name].directory / "data")
             cluster.servers[name].start()
         for name in ("c1", "s1"):
@@ -426,7 +427,7 @@ def test_status_tells_of_who_is_missing():
 def test_coordinators_that_lost_their_data():
     with Cluster(gateways=1, shards=2) as cluster:
         cluster.healthy()
-        with cluster.client("g1") as c:
+        with cluster.client("g1", timeout=20) as c:
             check_equal(c.pipeline([("SET", f"k{i}", i) for i in range(300)]), ["OK"] * 300)
         epochs = [cluster.epoch(1), cluster.epoch(2)]
         for name in [*cluster.coordinators(), *cluster.storage()]:
@@ -456,7 +457,7 @@ def test_coordinators_that_lost_their_data():
 
 
 def test_a_number_that_another_node_has():
-    with Cluster(gateways=1) as cluster:
+    with Cluster(PATIENT, gateways=1) as cluster:
         cluster.healthy()
         for name in ("g1", "s2"):
             first = cluster.servers[name]

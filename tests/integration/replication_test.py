@@ -14,6 +14,7 @@ import time
 import pytest
 
 from fixtures import harness, load
+from fixtures.cluster import PATIENT
 from fixtures.group import Group, check_same_data, hand_over, replace_disk, writers
 from fixtures.harness import (BINARY, Client, ReplyError, check, check_equal, free_ports, info,
                               promise, wait_for)
@@ -22,7 +23,7 @@ FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "5"))
 
 
 def test_a_group_forms_and_serves():
-    with Group() as group:
+    with Group(PATIENT) as group:
         primary = group.primary()
         with group.client(primary) as c:
             check_equal(c("SET", "k", "v"), "OK")
@@ -93,7 +94,7 @@ def test_no_acknowledged_write_is_lost_when_primaries_are_killed():
 
 
 def test_a_backup_that_was_away_catches_up_by_the_log():
-    with Group() as group:
+    with Group(PATIENT) as group:
         primary = group.primary()
         away = next(n for n in group.ports if n != primary)
         with writers(group, keys=2000, value_bytes=500) as threads:

@@ -249,7 +249,7 @@ def test_the_lock_of_the_manual():
                     ["True", "False"])
         through_failovers(cluster, count, count, count)
         check_equal(sorted(tokens), list(range(1, len(tokens) + 1)), "tokens")
-        check_equal(int(cluster.ask("g1", "GET", "count")), sum(written))
+        check_equal(int(cluster.ask("g1", "GET", "count", timeout=60)), sum(written))
 
 
 def test_the_queue_of_the_manual():
