@@ -272,7 +272,8 @@ def test_of_a_cluster():
             ended(cluster)
         with cluster.client("g1", timeout=10) as c:
             check_equal(c("FLUSHALL"), "OK")
-        time.sleep(0.5)
+        flushed = writer.written
+        wait_for("writes to every database", lambda: writer.written > flushed + 50, 60)
         writer.stop()
         time.sleep(0.5)  # what expires has
         consumer.last_round = True

@@ -8,6 +8,7 @@ import random
 import threading
 import time
 
+from fixtures.cluster import PATIENT
 from fixtures.following import (Writer, caught_up, follow, master_that_sends, redis, refusal,
                                 refuses_writes, replication, same_data)
 from fixtures.group import Group
@@ -97,7 +98,7 @@ def test_its_place_is_taken_under_load():
 
 
 def test_a_group_follows_through_the_end_of_its_primary():
-    with redis() as old, Client(old.port, timeout=60) as theirs, Group() as group:
+    with redis() as old, Client(old.port, timeout=60) as theirs, Group(PATIENT) as group:
         theirs.pipeline([("SET", f"k{i}", i) for i in range(5000)])
         primary = group.primary()
         check_equal(group.ask(primary, "REPLICAOF", "127.0.0.1", old.port), "OK")
@@ -106,6 +107,7 @@ def test_a_group_follows_through_the_end_of_its_primary():
         time.sleep(1)
         group.servers[primary].kill()
         group.servers[primary].start()
+        group.primary()
         time.sleep(1)
         writer.stop()
         primary = group.primary()
@@ -254,6 +256,7 @@ def test_databases_that_are_not_here():
             check("unexpected_error_replies:2" in ours("INFO", "stats").decode(), server.log())
             server.kill()
             server.start()
+            caught_up(server, theirs)
             said = run(BINARY, "cut-over", "--port", server.port, expect=69)
             check_equal(said, "")
             run(BINARY, "cut-over", "--port", server.port, "--accept")

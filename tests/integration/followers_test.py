@@ -10,6 +10,7 @@ import tempfile
 import threading
 import time
 
+from fixtures.cluster import PATIENT
 from fixtures.following import (Writer, caught_up, follow, has_all, leads, redis, replication,
                                 same_data)
 from fixtures.group import Group
@@ -64,7 +65,7 @@ def test_a_redis_follows_under_load():
 
 
 def test_it_follows_the_next_primary():
-    with Group() as group, redis() as other, Client(other.port, timeout=60) as theirs:
+    with Group(PATIENT) as group, redis() as other, Client(other.port, timeout=60) as theirs:
         primary = group.primary()
         writer = Writer(group.servers[primary].port, 6)
         writer.start()
@@ -253,8 +254,11 @@ def test_a_tool_gets_one_stream():
                           ("REPLCONF", "ACK", "0")):
                 tool.sendall(Client.encode(*words))
                 time.sleep(0.1)
+            wait_for("the stream", lambda: tool.sendall(Client.encode("REPLCONF", "ACK", "0")) or
+                     "state=online" in replication(c).get("slave0", ""))
             c("INCR", "k")
-            time.sleep(0.3)
+            wait_for("the write", lambda: b"$1\r\nk\r\n" in tool.recv(65536, socket.MSG_PEEK))
+            time.sleep(0.3)  # for a second stream to show
             got = tool.recv(65536)
             check_equal((got.count(b"FULLRESYNC"), got.count(b"$1\r\nk\r\n")), (1, 1), repr(got))
         try:

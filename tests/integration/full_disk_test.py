@@ -154,7 +154,7 @@ def test_workers_drain_a_queue_on_a_full_device():
             Server("engine.wal_bytes=16mb", f"data.dir={mounted / 'data'}") as server, \
             server.client() as client:
         client("RPUSH", "jobs", "a", "b", "c", "d")
-        fill_until_refused(Keys(), client)
+        fill_until_it_stays_full(Keys(), client)
         check(client.error("RPUSH", "jobs", "e").startswith("MISCONF "), "a push was taken")
         check_equal([client("LMOVE", "jobs", "busy", "LEFT", "LEFT"),
                      client("BLMOVE", "jobs", "busy", "LEFT", "LEFT", 0),
@@ -240,11 +240,14 @@ def test_another_member_leads():
                 client("HELLO", 3)
                 return client("SHARD", "INFO")["leader"]
 
-        primary = wait_for("a primary", leads)
-        if primary != 1:
-            with servers[primary - 1].client() as client:
-                client("SHARD", "HANDOVER", 1)
-            wait_for("node 1 to lead", lambda: leads() == 1)
+        def first_leads():
+            primary = leads()
+            if primary and primary != 1:
+                with servers[primary - 1].client() as client:
+                    client("SHARD", "HANDOVER", 1)
+            return primary == 1
+
+        wait_for("node 1 to lead", first_leads)
         occupy(mounted / "other")
         names = itertools.count()
         with servers[0].client() as client:

@@ -6,7 +6,8 @@ import socket
 import threading
 import time
 
-from fixtures.harness import Client, Failed, ReplyError, Server, check, check_equal, info, main, run
+from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, info, main,
+                              run, wait_for)
 from fixtures.redis_cluster import RedisCluster
 
 try:
@@ -176,6 +177,9 @@ def test_transactions():
 
 
 def test_blocking():
+    def blocked():
+        return any("\nblocked_clients:1\n" in nodes.cli(p, "INFO", "clients") for p in nodes.ports)
+
     nodes = cluster()
     with gateway(nodes) as server, server.client() as c, server.client() as other:
         c.send("BLPOP", "list", "5")
@@ -187,14 +191,14 @@ def test_blocking():
         c("XADD", "stream", "1-1", "f", "v")
         check_equal(len(c("XREAD", "STREAMS", "stream", "0")), 1, "XREAD")
         c.send("XREAD", "BLOCK", "5000", "STREAMS", "stream", "$")
-        time.sleep(0.2)
+        wait_for("the reader to wait", blocked)
         other("XADD", "stream", "2-1", "f", "v")
         check_equal(len(c.read()), 1, "XREAD BLOCK")
         # One that leaves while it waits takes nothing.
         with server.client() as leaver:
             leaver.send("BLPOP", "list", "0")
-            time.sleep(0.2)
-        time.sleep(0.3)
+            wait_for("it to wait", blocked)
+        wait_for("the end of its wait", lambda: not blocked())
         other("RPUSH", "list", "kept")
         time.sleep(0.2)
         check_equal(other("LRANGE", "list", 0, -1), [b"kept"], "nobody took it")
@@ -421,6 +425,7 @@ def test_before_a_standalone_holdfast():
                     other("PING")
                 except (ReplyError, ConnectionError):
                     errors += 1
+            for other in others:  # Any earlier, it would make room for one not yet accepted.
                 other.close()
             check_equal(errors, 11, "max_clients")
             # The store restarts: clients wait.

@@ -18,7 +18,7 @@ def url(port):
 
 def test_a_database_whose_node_is_down_is_not_empty():
     with small_cluster("gateway.standalone=yes") as cluster, Server() as target:
-        with cluster.client("g1") as c:
+        with cluster.client("g1", timeout=30) as c:
             wait_for("a write", lambda: c.pipeline([("SELECT", 3), ("SET", "k", 3)]) == ["OK"] * 2)
         holder, = (n for n in ("s1", "s2") if b"db3:" in cluster.ask(n, "INFO", "keyspace"))
         cluster.servers[holder].kill()
