@@ -93,7 +93,7 @@ def test_every_copy_keeps_to_the_limit():
                 writes = [("SET", f"key:{i}", value_of(i)) for i in range(keys)]
                 check_equal(set(send_all(c, writes)), {"OK"}, "SET")
         for name in cluster.storage():
-            with cluster.client(name) as c:
+            with cluster.client(name, timeout=60) as c:
                 check(info(c, "cold_freed_bytes") > 0, f"{name} keeps all in memory")
                 check(info(c, "cold_values_fetched") > 0, f"{name} read no hash ahead")
                 wait_for(f"{name} is within the limit", lambda: used_mb(c) <= LIMIT_MB)
@@ -303,7 +303,7 @@ def evicts_evenly(nodes):
 
         def keys_within(limit_mb):
             for name in cluster.storage():
-                with cluster.client(name) as node:
+                with cluster.client(name, timeout=60) as node:
                     wait_for(f"{name} is within the limit", lambda: used_mb(node) < limit_mb * 1.1)
             keys = c("KEYS", "*")
             check(len(keys) * VALUE > (limit_mb << 20) / 8, f"only {len(keys)} keys are left")

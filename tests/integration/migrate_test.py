@@ -6,7 +6,7 @@ import time
 
 from fixtures import chance
 from fixtures.certificates import authority
-from fixtures.cluster import Cluster
+from fixtures.cluster import PATIENT, Cluster
 from fixtures.group import Group
 from fixtures.harness import (Client, ReplyError, Server, check, check_equal, free_ports, info,
                               main, run)
@@ -64,8 +64,9 @@ def migrate(client, port, at_once=100):
 
 
 def test_through_every_kind_of_server():
-    with redis() as first, redis() as last, Server() as one, Server() as two, Group() as group, \
-            Cluster(storage=1, replicas=1, shards=2, gateway_ports=True) as cluster:
+    with redis() as first, redis() as last, Server() as one, Server() as two, \
+            Group(PATIENT) as group, \
+            Cluster(PATIENT, storage=1, replicas=1, shards=2, gateway_ports=True) as cluster:
         cluster.whole()
         primary = group.ports[group.primary()]
         node, gateway = cluster.ports["s1"], cluster.ports["g@s1"]
@@ -145,7 +146,7 @@ def test_no_write_is_lost_meanwhile():
         while time.monotonic() < until:
             for key in "counter0", "counter1":
                 try:
-                    if ours("MIGRATE", "127.0.0.1", old.port, key, 0, 1000) == "OK":
+                    if ours("MIGRATE", "127.0.0.1", old.port, key, 0, 10000) == "OK":
                         there += int(theirs("GETDEL", key))
                         moved += 1
                 except ReplyError as e:

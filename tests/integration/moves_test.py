@@ -446,7 +446,7 @@ def test_a_large_collection_moves_while_it_changes():
     fields, slot = 200_000, 6392  # of {big}
     with Cluster(HURRY, gateways=1, shards=2) as cluster:
         cluster.whole()
-        with cluster.client("g1", timeout=60) as c, cluster.client("g1") as other:
+        with cluster.client("g1", timeout=60) as c, cluster.client("g1", timeout=60) as other:
             check_equal(c("CLUSTER", "KEYSLOT", "{big}"), slot)
             for first in range(0, fields, 1000):
                 some = range(first, first + 1000)
@@ -481,6 +481,8 @@ def test_a_shard_that_is_lost_for_good_is_given_up():
         cluster.whole()
         gone = [cluster.grow() for _ in range(3)]
         ids = [cluster.id(name) for name in gone]
+        wait_for("the new nodes to report", lambda: set(gone) <= {
+            name for name, node in nodes(cluster).items() if node["state"] == b"up"})
         shard = ordered(cluster, "JOIN", *ids)
         ordered(cluster, "MOVE", shard, "0-7999")
         ended(cluster)

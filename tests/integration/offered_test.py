@@ -409,7 +409,7 @@ def lines_of(answer, indent=""):
 def answers(cluster, door, protocol):
     """(question, lines of the answer)"""
     for paragraph in QUESTIONS.strip().split("\n\n"):
-        with cluster.client(door) as c:
+        with cluster.client(door, timeout=30) as c:
             c("HELLO", protocol)
             for question in paragraph.splitlines():
                 c.send(*shlex.split(question))

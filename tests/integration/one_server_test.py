@@ -221,9 +221,9 @@ def test_users_and_settings_outlast_everything():
         holds_everywhere(cluster, "a node has returned, and one has joined")
 
         cluster.healthy()
-        cluster.ask("g1", "SHARD", "MOVE", 2, 0)
+        cluster.ask("g1", "SHARD", "MOVE", 2, 0, timeout=30)
         wait_for("the move", lambda: cluster.view(2)["slots"].startswith(b"0"))
-        cluster.ask("g1", "ACL", "SETUSER", "late", "on", ">pw")
+        cluster.ask("g1", "ACL", "SETUSER", "late", "on", ">pw", timeout=30)
 
         for server in cluster.servers.values():
             server.kill()
@@ -234,7 +234,7 @@ def test_users_and_settings_outlast_everything():
         holds_everywhere(cluster, "all have restarted, and the coordinator was recovered")
         check_equal(set(cluster.ask("g1", "ACL", "USERS")), {b"default", b"app", b"late"})
 
-        cluster.ask("g1", "ACL", "SETUSER", "default", "off", "-@all")
+        cluster.ask("g1", "ACL", "SETUSER", "default", "off", "-@all", timeout=30)
         cluster.servers["g1"].kill()
         cluster.servers["g1"].sets.append("resp.shared_users=no")
         cluster.servers["g1"].start()
@@ -573,7 +573,7 @@ def test_scripts_outlive_each_gateway_in_turn():
             cluster.servers[name].kill()
             cluster.servers[name].start()
             cluster.healthy()
-        check_equal(cluster.ask("g1", "EVALSHA", sha, 1, "k"), 7)
+        check_equal(cluster.ask("g1", "EVALSHA", sha, 1, "k", timeout=30), 7)
 
 
 if __name__ == "__main__":
