@@ -223,6 +223,7 @@ def test_no_room_to_copy_a_large_value():
             Client(server.port, timeout=30) as reader:
         c("SET", "large", "x" * 200_000_000)
         reader.send("GET", "large")
+        reader.file.peek(1)  # The reply has begun, so the reader holds the value.
         status = pathlib.Path(f"/proc/{server.process.pid}/status").read_text()
         used = 1024 * int(status.split("VmSize:")[1].split()[0])
         resource.prlimit(server.process.pid, resource.RLIMIT_AS, (used + 50_000_000,) * 2)

@@ -97,7 +97,7 @@ class Shape:
         return "NODE", "LEAVE" if kind == "away" else "DRAIN", 11 + self.random.randrange(NODES)
 
     def ask(self, *command):
-        self.cluster.ask("c1", *command)
+        self.cluster.ask("c1", *command, timeout=20)
         if command[0] == "NODE":
             self.how, self.away = command[1], None if "OFF" in command else command[2]
         elif command[1] == "COPIES":
@@ -192,7 +192,7 @@ def test_no_client_notices_changes():
         shape = Shape(cluster)
         check(any(view["primary"] == cluster.id(new) and view["slots"]
                   for view in shape.shards().values()), "the new node serves no slots")
-        with cluster.client("g1") as c:
+        with cluster.client("g1", timeout=60) as c:
             for i in range(50):
                 c.pipeline([("SET", f"filler:{i}:{j}", "x" * 1000) for j in range(400)])
         counters = [

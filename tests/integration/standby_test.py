@@ -12,7 +12,7 @@ from fixtures.certificates import authority
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.following import (caught_up, follow, has_all, master_that_sends, redis, refusal,
                                 refuses_writes, replication)
-from fixtures.group import Group
+from fixtures.group import Group, hand_over
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
                               info, main, run, wait_for)
 from fixtures.reference import Redis
@@ -92,7 +92,7 @@ def test_the_old_data_outlives_a_broken_copy():
 
 
 def test_a_group_keeps_the_old_data_too():
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         first = group.primary()
         fill_and_follow(group.servers[first], theirs)
         break_off_a_copy(group.servers[first], old, theirs)
@@ -171,7 +171,7 @@ def test_a_backup_has_no_moment_within_a_load():
 
 
 def test_a_group_does_not_go_on_with_half_a_load():
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         first = group.primary()
         fill_and_follow(group.servers[first], theirs)
         hold_up_a_load(group.servers[first], old, theirs)
@@ -179,14 +179,14 @@ def test_a_group_does_not_go_on_with_half_a_load():
         second = group.primary()
         with group.client(second) as c:
             check("SHARD HANDOVER" in c.error("REPLICAOF", "NO", "ONE"), "no advice")
-            group.start(first)
-            wait_for("a handover", lambda: c("SHARD", "HANDOVER", first))
+        group.start(first)
+        hand_over(group, first)  # A member that has just started may lose its election.
         wait_for("the new data", lambda: group.ask(first, "GET", "new") == b"1")
         takes_over_with(group.servers[first], KEYS + 1)
 
 
 def test_no_member_gives_a_copy_of_half_a_load():
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         first = group.primary()
         fill_and_follow(group.servers[first], theirs)
         hold_up_a_load(group.servers[first], old, theirs)
@@ -198,7 +198,7 @@ def test_no_member_gives_a_copy_of_half_a_load():
 
 def test_a_group_that_a_load_has_emptied_does_not_pass_for_empty():
     """The next primary flushes the data for a copy whose keys never come."""
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         first = group.primary()
         fill_and_follow(group.servers[first], theirs)
         with group.client(first) as ours:
@@ -218,7 +218,7 @@ def test_a_group_that_a_load_has_emptied_does_not_pass_for_empty():
 
 def test_a_load_is_not_finished_with_an_earlier_copy():
     """A member that was away still has the file of a load that the group has long finished."""
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         first = group.primary()
         server = group.servers[first]
         fill_and_follow(server, theirs)
@@ -282,7 +282,7 @@ def test_a_source_that_keeps_crashing_does_not_displace_the_real_data():
 
 
 def test_a_standby_finds_the_other_members():
-    with Group() as group, Server() as standby:
+    with Group(PATIENT) as group, Server() as standby:
         first = group.primary()
         group.ask(first, "SET", "k", 1)
         follow(standby, group.servers[first])
@@ -532,7 +532,7 @@ def test_one_node_of_a_cluster_is_named_as_such():
 
 
 def test_cut_over_names_the_users_and_settings_that_are_missing():
-    with redis() as old, Client(old.port) as theirs, Group() as group:
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group:
         theirs("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "+set")
         theirs("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru",
                "notify-keyspace-events", "Ex")

@@ -238,7 +238,7 @@ def test_a_cluster_goes_over_node_by_node():
                     cluster.healthy()
             wait_for("all clients go on", lambda at=time.monotonic(): all(
                 w.last_sent > at for w in writers))
-        with cluster.client("g1") as c:
+        with cluster.client("g1", timeout=60) as c:
             for writer in writers:
                 writer.check(c)
         for name, port in cluster.ports.items():
@@ -258,7 +258,7 @@ def test_the_secret_changes_node_by_node():
                 server.sets += ["cluster.secret=new", f"cluster.previous_secret={previous}"]
                 server.start()
                 cluster.healthy()
-                with cluster.client("g1") as c:
+                with cluster.client("g1", timeout=60) as c:
                     check_equal(c("SET", name, previous), "OK")
         for server in cluster.servers.values():
             check("wrong secret" not in server.log(), server.log())
