@@ -61,6 +61,8 @@ uint64_t statistic(const char* name) {
   return value;
 }
 
+void purge_malloc() { mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0); }
+
 }  // namespace
 
 uint64_t memory_allocated() {
@@ -101,7 +103,11 @@ std::string memory_allocator_name() {
 
 void memory_purge() {
   slabs::purge();
-  mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+  purge_malloc();
+}
+
+void memory_trim(uint64_t most_resident) {
+  if (with_own({0, 0, statistic("stats.resident")}).resident > most_resident) purge_malloc();
 }
 
 void memory_after_fork() {
@@ -140,6 +146,8 @@ void memory_purge() {
   slabs::purge();
   malloc_trim(0);
 }
+
+void memory_trim(uint64_t /*most_resident*/) {}
 
 void memory_after_fork() {}
 

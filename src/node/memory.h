@@ -15,6 +15,8 @@ AllocatorUsage memory_usage();
 uint64_t memory_padding();
 std::string memory_allocator_report();  // the allocator's own account, for people
 void memory_purge();                    // gives free pages back to the kernel
+// Gives back malloc()'s free pages if more than that was resident at the last memory_allocated().
+void memory_trim(uint64_t most_resident);
 // Call in a forked child: the allocator's thread, which returns free pages, did not come along.
 void memory_after_fork();
 

@@ -23,6 +23,7 @@ ServerHooks process_facts_hooks() {
   hooks.malloc_padding = memory_padding;
   hooks.slab_usage = slabs::usage;
   hooks.purge_memory = memory_purge;
+  hooks.trim_memory = memory_trim;
   hooks.process_usage = process_usage;
   hooks.process = process_facts();
   hooks.startup_memory = memory_allocated();

@@ -9,6 +9,7 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kSliceNs = 1'000'000;
+constexpr int64_t kMostJoined = 50;  // slices in one turn
 constexpr int64_t kRestMs = 3;
 constexpr int kStepsInSlice = 4096;  // Time stands still within the turn of a simulation.
 constexpr int kEagerSteps = 32;
@@ -40,19 +41,23 @@ void Compaction::start() {
   for (const Shard* shard : shards_.all()) walks_.push_back({shard->id()});
   at_start_ = usage();
   seen_bytes_ = freed_bytes_ = 0;
+  rests_ns_ = reactor_.clock().mono_ns();
   slabs::begin_pass();
   reactor_.post(lifetime_.guard([this] { slice(); }));
 }
 
 void Compaction::slice() {
   const int64_t start_ns = reactor_.clock().mono_ns();
-  const int most_steps = options_.compacts_eagerly ? kEagerSteps : kStepsInSlice;
+  const int64_t slices =
+      behind_ ? std::clamp((start_ns - rests_ns_) / kSliceNs, int64_t{1}, kMostJoined) : 1;
+  const int64_t most_steps = options_.compacts_eagerly ? kEagerSteps : slices * kStepsInSlice;
   slabs::begin_slice(options_.compacts_eagerly);
   int64_t took_ns = 0;
-  for (int steps = 0; steps < most_steps && took_ns < kSliceNs && step(); ++steps) {
+  for (int steps = 0; steps < most_steps && took_ns < slices * kSliceNs && step(); ++steps) {
     took_ns = reactor_.clock().mono_ns() - start_ns;
   }
   const slabs::Slice done = slabs::end_slice();
+  rests_ns_ = start_ns + took_ns;
   seen_bytes_ += done.seen_bytes;
   freed_bytes_ += done.freed_bytes;
   stats_.blocks_moved += done.moved;

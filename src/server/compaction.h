@@ -7,6 +7,8 @@
 //
 // Slabs become empty only towards the end of a pass. So under a limit, the slabs may grow only in
 // proportion to its progress: otherwise it is *behind*, takes no rests, and writers wait for it.
+// The primaries of other nodes do not wait, and their entries can make turns long. So a pass that
+// is behind also takes as much of each turn as all other work has taken.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -79,6 +81,7 @@ class Compaction {
   uint64_t seen_bytes_ = 0, freed_bytes_ = 0;  // by this pass
   uint64_t stuck_bytes_ = 0;                   // unused room that the last pass could not free
   uint64_t used_ = 0;
+  int64_t rests_ns_ = 0;  // since when the pass has not worked
   Lifetime lifetime_;
 };
 

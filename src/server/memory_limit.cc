@@ -27,7 +27,7 @@ constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primarie
 
 // What each shard keeps of its log in memory.
 uint64_t log_share(uint64_t limit, size_t shards) {
-  return std::max<uint64_t>(limit / 64 / shards, 1 << 20);
+  return std::max<uint64_t>(limit / 64, std::min<size_t>(shards, 4) << 20) / shards;
 }
 // Lists of changed keys that are this long make a checkpoint due. At the second mark, writers wait.
 uint64_t list_mark(uint64_t limit) { return std::max<uint64_t>(limit / 64, 1 << 20); }
@@ -154,6 +154,25 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   if (!checkpoint.running() && changed && (fruitless || much) && !futile) checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
   if (!fruitless || may_find || shard.cold_values().frees_soon()) *exhausted = false;
+  return freed;
+}
+
+// A shard that catches up cannot be helped by evictions, which come at the end of its log.
+uint64_t MemoryLimit::cool_outdated(uint64_t used) {
+  const uint64_t limit = options_.memory_limit;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (used <= limit + limit / 32 || now_ns < cool_again_ns_ || !can_cool()) return 0;
+  const auto shards = hosted_.size();
+  uint64_t freed = 0;
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    const ReplicaCore& core = shard.replica()->core();
+    const bool catches_up = !shard.shows_committed() || core.last().seq < core.leader_commit();
+    if (shard.failed() || shard.serves() || !catches_up) continue;
+    freed += shard.cold_values().cool((used - limit) / shards,
+                                      kUrgentBudgetUs / static_cast<int64_t>(shards));
+  }
+  if (freed == 0) cool_again_ns_ = now_ns + kExhaustedMs * kNsPerMs;
   return freed;
 }
 
@@ -304,6 +323,7 @@ void MemoryLimit::relieve() {
   if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
   const uint64_t mark = evicts() ? limit : low_mark(limit);
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
+  if (evicts()) used -= std::min(used, cool_outdated(used));
   if (shares_out()) share_out(used);
   uint64_t freed = evict_owed();
   if (used <= limit || freed > 0) helped_ns_ = now_ns;

@@ -129,6 +129,7 @@ class MemoryLimit {
   bool shorten_lists(const Used& used);
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
+  uint64_t cool_outdated(uint64_t used);
   uint64_t evict_keys(uint64_t used);
   uint64_t evict_keys(Hosted& hosted, Eviction::Enough enough);
   bool shares_out() const;

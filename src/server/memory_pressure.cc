@@ -15,6 +15,9 @@ namespace {
 constexpr int64_t kVolumesBudgetUs = 1000;
 constexpr uint64_t kVolumesShare = 4;  // of the limit, and beside it: what volumes may remember
 
+// With this much in its allocators, a process comes near its bound on resident memory.
+uint64_t trim_mark(uint64_t limit) { return limit + limit / 8 + (16 << 20); }
+
 // What a checkpoint has still to write, stays.
 void cool_volumes(const Volumes& volumes, uint64_t bytes) {
   const auto count = volumes.count();
@@ -122,6 +125,8 @@ MemoryLimit::Host Server::memory_host() {
     const uint64_t all = hooks_.used_bytes();
     const uint64_t padding = hooks_.malloc_padding ? hooks_.malloc_padding() : 0;
     if (all + padding <= exact_above) return {all, all, padding};
+    // The allocator keeps free pages for a fixed time, so fast writes leave many of them.
+    if (hooks_.trim_memory) hooks_.trim_memory(trim_mark(options_.memory_limit));
     const WorkMemory work = work_memory(*this);
     const uint64_t most = options_.memory_limit / kVolumesShare;
     if (hooks_.volumes != nullptr && work.volumes > most) {

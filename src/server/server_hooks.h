@@ -56,6 +56,7 @@ struct ServerHooks {
   std::function<uint64_t()> gateway_buffers;  // of the clients of a gateway in this process
   std::function<void()> while_busy;           // looks after those clients from within a script
   std::function<void()> purge_memory;         // MEMORY PURGE
+  std::function<void(uint64_t most_resident)> trim_memory;
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
   std::function<StoreFormat()> store_format;  // 0 until the store is loaded

@@ -38,4 +38,15 @@ TEST_CASE("memory: freed pages are used again, however large the free area that 
   CHECK(page_faults() - before < 10000);  // of 80,000 pages that were written
 }
 
+TEST_CASE("memory: free pages go back at once when too much is resident" *
+          doctest::skip(memory_allocator_name() == "libc")) {
+  memory_purge();
+  use_buffers(400, 64 << 10);
+  CHECK(memory_allocated() > 0);
+  memory_trim(1 << 20);
+  const uint64_t trimmed = memory_usage().resident;
+  memory_purge();
+  CHECK(trimmed < memory_usage().resident + (4 << 20));
+}
+
 }  // namespace holdfast::memory_test

@@ -80,6 +80,26 @@ TEST_CASE("compaction: slabs with a few survivors are emptied, with or without a
   }
 }
 
+TEST_CASE("compaction: a pass that is behind makes up for a long turn") {
+  constexpr uint64_t kLimit = 64 << 20;
+  CommandFixture f([](Options& options) { options.memory_limit = kLimit; });
+  REQUIRE(f.run({"DEBUG", "POPULATE", "20000"}) == "+OK\r\n");
+  for (const bool is_behind : {false, true}) {
+    SimNodeReactor reactor(f.reactor(), "busy");
+    ServerStats& stats = f.server().stats();
+    stats.blocks_left = 0;
+    slabs::Usage usage{.blocks = kLimit, .active = kLimit + kLimit / 8};
+    Compaction compaction(reactor, f.options(), f.server().shards(), f.server().indexing(), stats,
+                          {[&usage] { return usage; }, [](bool) {}});
+    compaction.look(kLimit);
+    if (is_behind) usage.active += kLimit / 8;
+    compaction.look(kLimit);
+    reactor.pause_for(20 * kNsPerMs);
+    REQUIRE(f.reactor().run_until([&stats] { return stats.blocks_left > 0; }, 100));
+    CHECK(compaction.running() == !is_behind);
+  }
+}
+
 TEST_CASE("compaction: indexes, expiries and watched keys follow what moves") {
   CommandFixture f([](Options& options) { options.compacts_eagerly = true; });
   REQUIRE(f.run({"FT.CREATE", "index", "SCHEMA", "n", "NUMERIC"}) == "+OK\r\n");

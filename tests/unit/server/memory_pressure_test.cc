@@ -205,6 +205,35 @@ TEST_CASE("memory pressure: a primary that hands over evicts nothing") {
   CHECK(shard.serves());
 }
 
+TEST_CASE("memory pressure: in a cache, a backup forgets values only while it catches up") {
+  for (const bool catches_up : {false, true}) {
+    DiskGroup group(1);
+    for (int i = 0; i < kKeys; ++i) group.put(name_of(i), kValue);
+    REQUIRE(group.until([&group] { return group.settled(); }));
+    DiskGroup::Node& backup = group.backup();
+    group.checkpoint(backup);
+    if (catches_up) {
+      group.stop(backup);
+      group.change = [&backup](Message* message) { return message->to.node != backup.id; };
+      group.start(backup);
+    }
+    REQUIRE(backup.keyspace().cold().count() == 0);
+    Options options;
+    options.memory_limit = 1 << 20;
+    options.memory_policy = EvictionPolicy::kAllKeysLru;
+    bool trimmed = false;
+    ServerHooks hooks;
+    hooks.memory_used = [] { return uint64_t{2 << 20}; };
+    hooks.trim_memory = [&trimmed](uint64_t) { trimmed = true; };
+    SimNet net(group.reactor, group.random);
+    Shards shards(backup.shard());
+    Server server(group.reactor, net, group.random, options, shards, hooks);
+    group.reactor.run_for(100);
+    CHECK(backup.keyspace().cold().count() == (catches_up ? kKeys : 0));
+    CHECK(trimmed);
+  }
+}
+
 TEST_CASE("memory pressure: the stream of a feed has an eighth of the limit") {
   CommandFixture f([](Options& options) { options.memory_limit = 1 << 20; },
                    std::make_unique<MemEngine>(true));
