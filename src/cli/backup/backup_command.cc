@@ -240,11 +240,13 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
 Status Backup::save_shared(const Address& primary) {
   RespClient client(credentials_);
   const Status connected = client.connect(primary.host, primary.port);
-  if (!connected.ok()) return Status::unavailable(connected.message());
+  if (!connected.ok()) return primary_lost(primary, connected.message());
   const Result<SharedState> state = ask_shared(client);
   if (state.ok())
     return note_shared(disk_, destination_.directory(), state.value(), clock_.wall_ms());
-  if (state.status().code() == Code::kUnavailable) return state.status();
+  if (state.status().code() == Code::kUnavailable) {
+    return primary_lost(primary, state.status().message());
+  }
   if (state.status().code() == Code::kInvalid && !std::exchange(warned_of_shared_, true)) {
     std::fputs("shared users and settings are left out: the user needs +share|list +acl|list\n",
                stderr);

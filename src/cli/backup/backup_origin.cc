@@ -106,6 +106,12 @@ Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin
 
 }  // namespace
 
+Status primary_lost(const Address& primary, const std::string& why) {
+  if (is_access_denied(why)) return Status::unavailable(why);
+  return Status::unavailable(
+      fmt::format("there is no primary at {}: {}", primary.to_string(), why));
+}
+
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
                                 const Credentials& credentials) {
   BackupOrigin origin;
@@ -114,18 +120,16 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
     const std::string address = shard.primary.to_string();
     if (origin.address.empty()) origin.address = address;
     RespClient client(credentials);
-    // The node may have failed, or the shard may have left it, since the map was made.
-    const auto is_gone = [&](std::string_view why) {
-      return Status::unavailable(fmt::format("there is no primary at {}: {}", address, why));
-    };
     const Status connected = client.connect(shard.primary);
-    if (!connected.ok()) return is_gone(connected.message());
+    if (!connected.ok()) return primary_lost(shard.primary, connected.message());
     std::vector<std::string> words = {"SHARD", "INFO"};
     if (shard.shard != 0) words.push_back(std::to_string(shard.shard));
     const Result<RespValue> info = client.ask(words);
-    if (!info.ok()) return is_gone(info.status().message());
+    if (!info.ok()) return primary_lost(shard.primary, info.status().message());
     origin.told &= !is_forbidden(info.value());
-    if (info.value().error() && origin.told) return is_gone(info.value().text);
+    const std::string& text = info.value().text;
+    if (text.starts_with("ERR this server does not host")) return primary_lost(shard.primary, text);
+    if (info.value().error() && origin.told) return Status::unavailable(text);
     // A node that has just started may list no members yet, not even itself.
     const std::string& own = info.value().field("store").text;
     if (!own.empty() && own != hex16(0)) stores.insert(own);
@@ -134,7 +138,7 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
       stores.insert(store == hex16(0) ? address : store);
     }
     const Status asked = ask_besides(client, &besides, &origin.told);
-    if (!asked.ok()) return is_gone(asked.message());
+    if (!asked.ok()) return primary_lost(shard.primary, asked.message());
   }
   origin.stores.assign(stores.begin(), stores.end());
   origin.besides.assign(besides.begin(), besides.end());

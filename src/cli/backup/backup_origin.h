@@ -30,6 +30,10 @@ struct BackupOrigin {
   bool told = true;                  // false: the user may not ask for all of that
 };
 
+// The error for a node that has failed, or lost its shard, since it was named as a primary. Even a
+// single backup waits for the next one.
+Status primary_lost(const Address& primary, const std::string& why);
+
 // Asks the primaries of all shards.
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
                                 const Credentials& credentials);
