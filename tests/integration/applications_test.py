@@ -21,6 +21,7 @@ from fixtures.doors import ClusterDoors, doors_of
 from fixtures.group import Group
 from fixtures.harness import (ROOT, ReplyError, Server, Skipped, check, check_equal, info, main,
                               run, wait_for)
+from fixtures.moves import ordered
 from fixtures.node_packages import node, node_at
 
 APPLICATIONS = ROOT / "tests/integration/apps"
@@ -192,7 +193,7 @@ def shard_of(cluster, db):
 def move_databases(cluster, databases):
     goals = {db: shard_of(cluster, db) % 3 + 1 for db in databases}
     for shard in set(goals.values()):
-        cluster.admin("SHARD", "MOVE", shard, *(f"db{db}" for db in goals if goals[db] == shard))
+        ordered(cluster, "MOVE", shard, *(f"db{db}" for db in goals if goals[db] == shard))
     wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
     check_equal({db: shard_of(cluster, db) for db in databases}, goals, "shards of the databases")
 
@@ -207,7 +208,7 @@ def move_ranges(cluster):
     firsts = {shard: int(re.search(rb"(\d+)-", cluster.view(shard)["slots"])[1])
               for shard in (1, 2, 3)}
     for shard, first in firsts.items():
-        cluster.admin("SHARD", "MOVE", shard % 3 + 1, f"{first}-{first + 999}")
+        ordered(cluster, "MOVE", shard % 3 + 1, f"{first}-{first + 999}")
     wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 

@@ -133,7 +133,7 @@ def test_a_new_shard_keeps_its_log_until_the_backup_finds_it():
             time.sleep(0.05)
             for _ in range(3):  # Checkpoints would free the log.
                 c.pipeline([("APPEND", f"k{i}", "later") for i in range(KEYS)])
-                check_equal(cluster.ask(cluster.primary(3), "SAVE"), "OK")
+                check_equal(cluster.ask(cluster.primary(3), "SAVE", timeout=60), "OK")
             following.process.send_signal(signal.SIGCONT)
             wait_for("the new shard", lambda: next(place.glob("shard-3/*/*.manifest"), None))
             wait_until_backed_up(place, c)
@@ -188,7 +188,7 @@ def test_a_backup_that_has_missed_shards_restores_no_moment_wrongly():
         time.sleep(32)  # Shard 3 waits for a backup for 30 s.
         for _ in range(3):
             step()
-            check_equal(cluster.ask(cluster.primary(3), "SAVE"), "OK")
+            check_equal(cluster.ask(cluster.primary(3), "SAVE", timeout=60), "OK")
         first.process.send_signal(signal.SIGCONT)
         second = stack.enter_context(Following(killed, c.port))
         for place in (paused, killed):

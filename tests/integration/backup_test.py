@@ -13,6 +13,7 @@ from fixtures.cluster import STEADY, Cluster, free_ports
 from fixtures.following import Writer, same_data
 from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import SMALL, contents, fill, machine
+from fixtures.moves import asked
 from fixtures.reference import Redis, redis_since
 
 
@@ -69,14 +70,12 @@ def test_a_cluster_into_other_shapes():
     with Cluster(STEADY, shards=2, storage=3) as cluster, \
             tempfile.TemporaryDirectory() as directory:
         port = cluster.ports["s1"]
-        wait_for("the cluster", lambda: "cluster_state:ok" in
-                 run("redis-cli", "-p", port, "cluster", "info"))
+        cluster.whole()
         keys = {f"key{i}": f"value{i}" for i in range(5000)}
         with subprocess.Popen(["redis-cli", "-c", "-p", str(port)], stdin=subprocess.PIPE,
                               stdout=subprocess.DEVNULL, text=True) as cli:
             cli.communicate("\n".join(f"SET {k} {v}" for k, v in keys.items()), timeout=60)
-        for coordinator in ("c1", "c2", "c3"):  # one of them leads
-            run("redis-cli", "-p", cluster.ports[coordinator], "volume", "create", "disk1", "20mb")
+        asked(cluster, "VOLUME", "CREATE", "disk1", "20mb")
         wait_for("the volume", lambda: "disk1" in run("redis-cli", "-p", port, "volume", "list"))
         said = holdfast("backup", directory, "--port", port)
         check("not included in the backup: volume \"disk1\"" in said, said)
@@ -88,8 +87,7 @@ def test_a_cluster_into_other_shapes():
                         [v.encode() for v in keys.values()])
         with Cluster(STEADY, shards=5, storage=3) as other:
             port = other.ports["s1"]
-            wait_for("the cluster", lambda: "cluster_state:ok" in
-                     run("redis-cli", "-p", port, "cluster", "info"))
+            other.whole()
             said = holdfast("restore", directory, "--port", port, status=1)
             check_equal(sum(int(word) for line in said.splitlines() if "imported" in line
                             for word in line.split() if word.isdigit()), len(keys), said)

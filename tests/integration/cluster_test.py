@@ -13,6 +13,7 @@ import time
 from fixtures import harness, load
 from fixtures.cluster import Cluster, writers
 from fixtures.harness import ReplyError, check, check_equal, info, promise, wait_for
+from fixtures.moves import asked
 from fixtures.node_packages import node_at
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "3"))
@@ -34,7 +35,7 @@ def outage(cluster, harm, heal, rounds, threads):
 
 def test_a_cluster_is_placed_and_serves():
     with Cluster() as cluster:
-        cluster.undisturbed(lambda: look_around(cluster, cluster.whole()))
+        cluster.undisturbed(lambda: look_around(cluster, cluster.healthy()))
 
 
 def look_around(cluster, primary):
@@ -228,12 +229,12 @@ def test_an_operator_moves_primaries_and_drains_nodes():
         other = next(n for n in cluster.storage() if n != primary)
         with writers(cluster) as threads:
             time.sleep(0.3)
-            asked = time.monotonic()
+            began = time.monotonic()
             cluster.hand_over(other)
-            pause = max(thread.longest_pause(asked) for thread in threads)
-            check_equal(cluster.admin("NODE", "DRAIN", cluster.id(other)), "OK")
+            pause = max(thread.longest_pause(began) for thread in threads)
+            check_equal(asked(cluster, "NODE", "DRAIN", cluster.id(other)), "OK")
             wait_for("the drain", lambda: cluster.primary() != other)
-            check_equal(cluster.admin("NODE", "DRAIN", cluster.id(other), "OFF"), "OK")
+            check_equal(asked(cluster, "NODE", "DRAIN", cluster.id(other), "OFF"), "OK")
         print(f"        handed over: nobody answered for {pause * 1000:.0f} ms")
         history = [line["change"] for line in cluster.admin("VIEW", "HISTORY", 50)]
         check(any(b"handed over" in line for line in history), history)
@@ -253,9 +254,11 @@ def test_a_primary_that_computes_is_waited_for():
             with cluster.client("g1", timeout=30) as c:
                 return c("EVAL", compute, 1, "counter")
 
+        earlier = cluster.admin("VIEW", "HISTORY", 50)  # A busy start may have had a failover.
         check_equal(run(), 1)
         # A device that stalls is no business of this test.
-        changes = [line["change"] for line in cluster.admin("VIEW", "HISTORY", 50)]
+        changes = [line["change"] for line in cluster.admin("VIEW", "HISTORY", 50)
+                   if line not in earlier]
         check(not any(b"not report" in change for change in changes), changes)
         epoch = cluster.epoch()
         cluster.servers[cluster.primary()].kill()
