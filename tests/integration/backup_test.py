@@ -104,7 +104,7 @@ def test_databases_users_and_settings_reach_a_new_cluster():
         old("ACL", "SETUSER", "app", "on", ">old", "~a,b:*", "+@all", "-@admin", "(~r:* +get)")
         following = Following(directory, source.port)
         wait_for("a whole copy", lambda: len(list(directory.glob("shard-*/*/*.manifest"))) == 2)
-        before = newest_ms(directory)
+        before = now_ms(old) + 1  # One shard's newest moment may be before the other's first.
         first_ms = wait_for("a later moment", lambda: newest_ms(directory) > before and
                             newest_ms(directory))
         old("ACL", "SETUSER", "app", "resetpass", ">new")
