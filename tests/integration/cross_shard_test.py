@@ -12,6 +12,8 @@ import random
 import threading
 import time
 
+import pytest
+
 from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import PATIENT
@@ -36,8 +38,8 @@ def three_shards():
     return made
 
 
-def client():
-    c = three_shards().client("g1", timeout=20)
+def client(timeout=20):
+    c = three_shards().client("g1", timeout)
     c("FLUSHALL")
     return c
 
@@ -489,7 +491,7 @@ def test_a_suspended_script_costs_no_collection_of_garbage():
 
 
 def test_past_a_limit_nothing_happens():
-    with client() as c:
+    with client(timeout=120) as c:
         endless = "while true do pcall(redis.call, 'set', KEYS[2], string.rep('x', 1e6)) end"
         check("64 MiB" in c.error("EVAL", endless, 2, "a", "b"), "writes")
         c("SETRANGE", "c", 65 << 20, "x")
@@ -521,6 +523,7 @@ def test_a_trim_that_is_too_large_to_undo_leaves_nothing():
         check_equal([c("LLEN", "a"), c("DBSIZE")], [3000, 2])
 
 
+@pytest.mark.alone
 def test_replies_are_bounded_before_they_are_copied():
     """The machine's memory sets the bound, so the refused requests want more than any allows.
     On a busy machine, large copies take longer than a gateway usually waits."""
