@@ -135,18 +135,15 @@ void ClusterWorld::compare_contents(const ClusterNode& node, Shard& shard) {
 // Committed entries are left out, because they may be of a time when the shard had those slots.
 void ClusterWorld::look_at_chunks(Shard& shard, const Bytes& entries) {
   const MovePart& part = shard.keyspace().catalog().holdings().part;
-  if (part.role != MovePart::kPulls) return;
-  size_t at = 0;
-  visit_headers(entries, [&](const EntryHeader& header) {
-    const std::string_view entry = entries.from(std::exchange(at, at + header.length));
+  if (part.role != MovePart::kPulls || entries.size() == 0) return;
+  visit_entries(*entries.together(), [&](const EntryHeader& header, std::string_view entry) {
     if (header.seq <= shard.commit_seq() || header.kind != EntryKind::kEffects) return true;
     bool brings_keys = false, has_progress = false;
-    (void)read_checked_effects(
-        entry.substr(0, header.length), shard.keyspace(), [&](const Effect& effect) {
-          has_progress |= effect.type == EffectType::kHold;
-          brings_keys |=
-              has_key(effect.type) && part.slots.has(owning_slot(effect.db, effect.key.slot));
-        });
+    (void)read_checked_effects(entry, shard.keyspace(), [&](const Effect& effect) {
+      has_progress |= effect.type == EffectType::kHold;
+      brings_keys |=
+          has_key(effect.type) && part.slots.has(owning_slot(effect.db, effect.key.slot));
+    });
     if (!brings_keys || has_progress) return true;
     throw Violation("C36: entry " + std::to_string(header.seq) + " of shard " +
                     std::to_string(shard.id()) + " has keys of a move without its progress");
