@@ -48,17 +48,27 @@ bool is_mostly_dead(const Segment& segment) {
 }  // namespace
 
 Index::Index(std::shared_ptr<const Definition> definition, Keyspace& keyspace, DbId db,
-             const ColdReader& reader)
+             const ColdReader& reader, Headroom& headroom)
     : definition_(std::move(definition)),
       keyspace_(keyspace),
       db_(db),
       reader_(reader),
+      headroom_(headroom),
       values_(definition_->fields.size()) {
   if (keyspace_.size(db_) == 0) scan_.reset();
 }
 
+// Without memory for the key's name, its whole slot is checked instead.
 void Index::note_changed(std::string_view key) {
-  if (definition_->covers(key)) put_bytes(noted_, key);
+  constexpr size_t kAlwaysNotedBytes = 8 << 10;
+  if (!definition_->covers(key)) return;
+  if (headroom_.is_spent() && noted_.size() + key.size() > kAlwaysNotedBytes) {
+    const SlotId slot = keyspace_.key(key).slot;
+    scan_ = 0;
+    return note_emptied({slot, slot});
+  }
+  headroom_.take(key.size());
+  put_bytes(noted_, key);
 }
 
 void Index::note_emptied(const SlotRange& slots) {
@@ -132,6 +142,10 @@ size_t Index::catch_up_some() {
 void Index::update(const KeyRef& key, bool needed, int64_t hidden_by_ms) {
   const Object* object = keyspace_.find(db_, key);
   if (object != nullptr && object->type() != definition_->on) object = nullptr;
+  if (object != nullptr && headroom_.is_spent()) {
+    object = nullptr;
+    scan_ = 0;
+  }
   if (object != nullptr && object->cold()) return await(key, *object, needed);
   HashCopy live;
   if (object != nullptr && has_due_fields(*object, hidden_by_ms)) {
@@ -183,6 +197,7 @@ void Index::drop_large_values() {
 
 void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) {
   std::string fault = read_fields(object);
+  const size_t before = open_ != nullptr ? open_->memory() : 0;
   if (open_ == nullptr) {
     segments_.push_back(
         std::make_shared<Segment>(definition_, next_number_++, keyspace_.limits().hash_seed));
@@ -194,6 +209,7 @@ void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) 
   }
   open_->add(entry, key.slot, expiry_of(object),
              std::span(values_).first(fault.empty() ? values_.size() : 0));
+  headroom_.take(std::max(open_->memory(), before) - before);  // Packing its vectors shrinks it.
   drop_large_values();
   if (!fault.empty()) last_failure_ = {std::string(key.bytes), std::move(fault)};
   if (!open_->is_full(keyspace_.limits().segment_rows)) return;
@@ -303,7 +319,7 @@ bool Index::work() {
   step_bytes_ = 0;
   if (emptied_.any()) {
     recheck_some();
-  } else if (scan_) {
+  } else if (scan_ && !headroom_.is_spent()) {
     scan_some();
   } else if (!to_sweep_.empty()) {
     sweep_some();
@@ -316,14 +332,15 @@ bool Index::work() {
 // A key that has a row already was indexed because it changed, and is noted if it changes again.
 // So a step that ends within a bucket can leave the cursor before that bucket.
 void Index::scan_some() {
+  const auto goes_on = [this] { return step_bytes_ < kBytesInStep && !headroom_.is_spent(); };
   for (size_t seen = 0; scan_ && seen < kKeysInStep; ++seen) {
     const uint64_t next = keyspace_.scan(db_, *scan_, [&](const Object* object) {
       ++seen;
       if (object->type() != definition_->on || !definition_->covers(object->key())) return;
       const KeyRef key = keyspace_.key(object->key());
-      if (step_bytes_ < kBytesInStep && keys_.find(key) == nullptr) update(key);
+      if (goes_on() && keys_.find(key) == nullptr) update(key);
     });
-    if (step_bytes_ >= kBytesInStep) return;
+    if (!goes_on()) return;
     scan_ = next;
     if (scan_ == 0) scan_.reset();
   }
@@ -378,7 +395,7 @@ double Index::built() const {
 }
 
 size_t Index::memory() const {
-  size_t bytes = keys_.memory();
+  size_t bytes = keys_.memory() + noted_.size() + batch_.keys.size();
   for (const auto& segment : segments_) bytes += segment->memory();
   return bytes;
 }

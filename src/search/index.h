@@ -10,9 +10,12 @@
 // A segment whose rows are mostly dead is *swept*: its living keys are indexed anew, and it is
 // freed. That can wait, until the dead rows take twice the memory of the living ones.
 //
+// Without headroom, a key that changes or is swept gets no new row. A later walk finds it again.
+//
 // Threads: the keyspace's. Only the two note functions may be called while the keyspace changes.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -40,6 +43,15 @@ struct ColdReader {
   std::function<bool()> has_room;  // in memory, for values that nobody waits for yet
 };
 
+// The memory that all indexes of a process may still take. Admitting writes cannot bound them,
+// because one small write may add to a thousand indexes, and a build needs no write at all.
+struct Headroom {
+  uint64_t bytes = UINT64_MAX;
+
+  bool is_spent() const { return bytes == 0; }
+  void take(uint64_t taken) { bytes -= std::min(bytes, taken); }
+};
+
 // A place among the rows of an index. It stays valid whatever happens to the index.
 struct RowPlace {
   uint64_t segment = 0;
@@ -59,9 +71,9 @@ class Index {
     std::string key, why;
   };
 
-  // The keyspace and the reader outlive the index.
+  // The keyspace, the reader and the headroom outlive the index.
   Index(std::shared_ptr<const Definition> definition, Keyspace& keyspace, DbId db,
-        const ColdReader& reader);
+        const ColdReader& reader, Headroom& headroom);
 
   const std::shared_ptr<const Definition>& definition() const { return definition_; }
   Keyspace& keyspace() const { return keyspace_; }
@@ -94,7 +106,8 @@ class Index {
   // REQUIRES: the key has a living row.
   const Object& value_of(std::string_view key);
   bool complete() const { return !is_behind() && !builds() && needed_ == 0; }
-  double built() const;  // from 0 to 1
+  bool lacks_memory() const { return scan_ && headroom_.is_spent(); }  // to become complete
+  double built() const;                                                // from 0 to 1
 
   // Up to `most` rows from that place on, which is moved behind them. Nothing at the present end.
   std::optional<Window> next_window(RowPlace* place, size_t most) const;
@@ -146,6 +159,7 @@ class Index {
   Keyspace& keyspace_;
   const DbId db_;
   const ColdReader& reader_;
+  Headroom& headroom_;
 
   std::vector<std::shared_ptr<Segment>> segments_;  // oldest first
   Segment* open_ = nullptr;                         // takes new rows; null: the next one will
@@ -161,7 +175,7 @@ class Index {
   std::string noted_;  // keys, as put_bytes() writes them
   Batch batch_;
   size_t step_bytes_ = 0;             // what the step at hand has read of values
-  std::optional<uint64_t> scan_ = 0;  // the cursor of the first walk through the keyspace
+  std::optional<uint64_t> scan_ = 0;  // the cursor of the walk through the keyspace
   SlotSet emptied_;                   // Their rows between the next two places are to be checked.
   RowPlace rechecked_, recheck_end_;
   std::deque<uint64_t> to_sweep_;  // segments, by number

@@ -47,7 +47,7 @@ void Indexes::follow_catalog() {
     for (Field& field : parsed.value().fields)
       field.packed = packs_vectors_ && field.allows_packing();
     const auto definition = std::make_shared<const Definition>(std::move(parsed.value()));
-    by_name_[name] = std::make_unique<Index>(definition, keyspace_, db_, reader_);
+    by_name_[name] = std::make_unique<Index>(definition, keyspace_, db_, reader_, headroom_);
   }
   keyspace_.set_watcher(by_name_.empty() ? nullptr : this);
 }

@@ -19,9 +19,12 @@ namespace holdfast::search {
 
 class Indexes final : private KeyWatcher {
  public:
-  // The keyspace outlives this. `packs_vectors`: of the fields that allow it.
-  Indexes(Keyspace& keyspace, ColdReader reader, bool packs_vectors)
-      : keyspace_(keyspace), reader_(std::move(reader)), packs_vectors_(packs_vectors) {}
+  // The keyspace and the headroom outlive this. `packs_vectors`: of the fields that allow it.
+  Indexes(Keyspace& keyspace, ColdReader reader, Headroom& headroom, bool packs_vectors)
+      : keyspace_(keyspace),
+        reader_(std::move(reader)),
+        headroom_(headroom),
+        packs_vectors_(packs_vectors) {}
   ~Indexes() override { keyspace_.set_watcher(nullptr); }
   Indexes(const Indexes&) = delete;
   Indexes& operator=(const Indexes&) = delete;
@@ -57,6 +60,7 @@ class Indexes final : private KeyWatcher {
 
   Keyspace& keyspace_;
   const ColdReader reader_;
+  Headroom& headroom_;
   std::map<std::string, std::unique_ptr<Index>, std::less<>> by_name_;
   std::vector<std::unique_ptr<Index>> dropped_;  // which are freed in steps
   uint64_t version_ = 0;                         // of the definitions

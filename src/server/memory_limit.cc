@@ -34,6 +34,8 @@ uint64_t list_mark(uint64_t limit) { return std::max<uint64_t>(limit / 64, 1 << 
 uint64_t list_limit(uint64_t limit) { return std::max<uint64_t>(limit / 24, 4 << 20); }
 // From here on values are forgotten, or shards asked to evict, so that commands seldom wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
+// Indexes may pass the limit by so much, because they take in a write only after it was admitted.
+uint64_t index_slack(uint64_t limit) { return limit / 16 + (8 << 20); }
 // Keys are erased down to here.
 uint64_t evict_mark(uint64_t limit) { return limit - limit / 64; }
 // A value of this size is large. None below a megabyte is, as it is read back in no time.
@@ -312,6 +314,14 @@ bool MemoryLimit::shorten_lists(const Used& used) {
   return waits;
 }
 
+// Other data can usually be evicted or moved to the device. Once it cannot, only small indexes
+// grow.
+std::optional<uint64_t> MemoryLimit::most_for_indexes() const {
+  const uint64_t limit = options_.memory_limit;
+  if (limit == 0) return std::nullopt;
+  return index_slack(limit) + (far_over_ && out_of_memory() ? 0 : limit);
+}
+
 void MemoryLimit::relieve() {
   const uint64_t limit = options_.memory_limit;
   share_among_shards();
@@ -339,6 +349,7 @@ void MemoryLimit::relieve() {
   used -= std::min(used, freed);
   over_ = limit > 0 && used > limit;
   full_ = over_ && used - std::min(used, found.padding) > limit;
+  far_over_ = full_ && used > limit + index_slack(limit);
   frees_ = freed > 0;
   host_.compact(used);
 }

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -84,6 +85,8 @@ class MemoryLimit {
   bool out_of_memory() const { return full_ && !can_be_freed(); }
   // Memory is over its limit and shrinking: values that are to be read from the device wait.
   bool makes_room() const { return over_ && frees_; }
+  // The memory that all search indexes may have together. Nothing: there is no limit.
+  std::optional<uint64_t> most_for_indexes() const;
 
   // A command needs that value, whether it is going to run, to wait or to be refused.
   void want(const Object& object);
@@ -146,7 +149,8 @@ class MemoryLimit {
   std::vector<std::unique_ptr<Hosted>> hosted_;
   TimerId timer_ = 0;
   bool over_ = false;
-  bool full_ = false;  // It is over the limit even without Used::padding.
+  bool full_ = false;      // It is over the limit even without Used::padding.
+  bool far_over_ = false;  // It is over the limit by more than the indexes' slack.
   bool work_behind_ = false, slabs_behind_ = false;
   bool exhausted_ = false;     // and there is nothing that could be kept on the device only
   int64_t cool_again_ns_ = 0;  // if it is exhausted

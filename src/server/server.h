@@ -243,7 +243,7 @@ class Server {
   OldReplies old_replies_;
   SubscriberLinks subscriber_links_{front_.clients(), [this] { return as_source(); }};
   FeedWriter feeds_{shards_};
-  Indexing indexing_{reactor_, [this] { return !memory_.makes_room(); }};
+  Indexing indexing_{reactor_, memory_};
   Compaction compaction_{
       reactor_, options_,
       shards_,  indexing_,

@@ -46,7 +46,9 @@ Keyspace& some_documents() {
 std::vector<Hit> hits_of(Definition definition, const Request& request) {
   for (Field& field : definition.fields) field.packed = field.type == Field::kVector;
   const ColdReader reader;
-  Index index(std::make_shared<const Definition>(definition), some_documents(), 0, reader);
+  Headroom headroom;
+  Index index(std::make_shared<const Definition>(definition), some_documents(), 0, reader,
+              headroom);
   while (index.work()) continue;
   Result<Search> search = Search::begin(request, {{&index, nullptr}}, false);
   if (!search.ok()) return {};
@@ -76,7 +78,9 @@ bool draws_sample(const Stage& stage) {
 // A server, and a gateway before one node, must find the same rows.
 void aggregate(const Definition& definition, const Aggregation& plan) {
   const ColdReader reader;
-  Index index(std::make_shared<const Definition>(definition), some_documents(), 0, reader);
+  Headroom headroom;
+  Index index(std::make_shared<const Definition>(definition), some_documents(), 0, reader,
+              headroom);
   while (index.work()) continue;
   std::vector<std::string> answers;
   for (const bool of_part : {false, true}) {

@@ -54,6 +54,36 @@ def test_a_burst_of_large_writes_deposes_nobody():
         check_same_data(group)
 
 
+@pytest.mark.parametrize("long_part", ["text", "name"])
+def test_many_indexes_of_one_key_stay_within_the_bound(long_part):
+    """Without a bound of their own, they would take more than 300 MB."""
+    key, text = "k" * MB, "x"
+    if long_part == "text":
+        key, text = "k", " ".join(f"w{i}" for i in range(30_000))
+    names = range(300)
+
+    def search(client):
+        return client.pipeline([("FT.SEARCH", name, "*", "LIMIT", 0, 0) for name in names])
+
+    def check_bound(server, client):
+        wait_for("each index to find the key, or to refuse", lambda: {"OOM"} == {
+            str(reply)[:3] for reply in search(client) if reply != [1]}, 60)
+        check(peak_mb(server) * MB < int(info(client)["maxmemory_rss"]), f"{peak_mb(server)} MB")
+
+    with Server("memory.limit=32mb") as server:
+        with server.client() as client:
+            client.pipeline([("FT.CREATE", name, "SCHEMA", "t", "TEXT") for name in names])
+            check_equal(client("HSET", key, "t", text), 1)
+            check_bound(server, client)
+        server.kill()
+        server.start()
+        with server.client() as client:
+            check_bound(server, client)
+            client.pipeline([("FT.DROPINDEX", name) for name in names[3:]])
+            names = names[:3]
+            wait_for("the other indexes", lambda: search(client) == [[1]] * 3)
+
+
 def test_large_requests_wait_in_their_sockets():
     """Without a majority, requests wait for the log at first, and soon for the lease."""
     with Group("memory.limit=128mb", STEADY) as group, ThreadPoolExecutor(1) as pool:

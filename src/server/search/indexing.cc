@@ -4,13 +4,14 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "server/memory_limit.h"
 #include "server/search/cursors.h"
 
 namespace holdfast {
 
-Indexing::Indexing(Reactor& reactor, std::function<bool()> has_room)
+Indexing::Indexing(Reactor& reactor, const MemoryLimit& limit)
     : reactor_(reactor),
-      has_room_(std::move(has_room)),
+      limit_(limit),
       share_(reactor.clock()),
       cursors_(std::make_unique<Cursors>(reactor)) {}
 
@@ -21,9 +22,9 @@ void Indexing::add(Shard& shard, bool packs_vectors) {
                               std::function<void()> done) {
     shard.cold_values().fetch(db, key, object, std::move(done));
   };
-  hosted_.emplace_back(&shard,
-                       std::make_unique<search::Indexes>(
-                           shard.keyspace(), search::ColdReader{fetch, has_room_}, packs_vectors));
+  const search::ColdReader reader{fetch, [this] { return !limit_.makes_room(); }};
+  hosted_.emplace_back(&shard, std::make_unique<search::Indexes>(shard.keyspace(), reader,
+                                                                 headroom_, packs_vectors));
 }
 
 void Indexing::remove(const Shard& shard) {
@@ -49,6 +50,14 @@ size_t Indexing::memory() const {
   return bytes;
 }
 
+void Indexing::renew_headroom() {
+  headroom_ = {};
+  if (const std::optional<uint64_t> most = limit_.most_for_indexes()) {
+    headroom_.bytes = *most;
+    headroom_.take(memory());
+  }
+}
+
 std::function<bool()> Indexing::time_to_catch_up() const {
   constexpr int64_t kCatchUpNs = 25'000'000;
   Clock& clock = reactor_.clock();
@@ -70,6 +79,7 @@ bool Indexing::catch_up(search::Index& index) {
 void Indexing::work() {
   const std::function<bool()> has_time = time_to_catch_up();
   caught_up_ns_ = 0;
+  renew_headroom();
   bool ran_out = false, held_up = false;
   for (size_t place = first_, end = first_ + hosted_.size(); place < end; ++place) {
     const auto& [shard, indexes] = hosted_[place % hosted_.size()];

@@ -23,11 +23,12 @@
 namespace holdfast {
 
 class Cursors;
+class MemoryLimit;
 
 class Indexing {
  public:
-  // `has_room`: whether values may be read into memory ahead of need. The reactor outlives this.
-  Indexing(Reactor& reactor, std::function<bool()> has_room);
+  // The reactor and the limit outlive this.
+  Indexing(Reactor& reactor, const MemoryLimit& limit);
   ~Indexing();
 
   // The shard outlives this, or is removed first. See search::Indexes for `packs_vectors`.
@@ -40,6 +41,8 @@ class Indexing {
   // Indexes the keys that have changed, before the turn's end. False: the turn has no more time.
   bool catch_up(search::Index& index);
   size_t memory() const;
+  // Works out how much more memory the indexes may take, as the end of a turn with indexes does.
+  void renew_headroom();
   Cursors& cursors() { return *cursors_; }
 
   // The calls that have paused with more to compute, oldest first, each as what wakes it.
@@ -57,7 +60,8 @@ class Indexing {
   std::function<bool()> time_to_catch_up() const;
 
   Reactor& reactor_;
-  const std::function<bool()> has_room_;
+  const MemoryLimit& limit_;
+  search::Headroom headroom_;
   TimeShare share_;
   const std::unique_ptr<Cursors> cursors_;
   std::vector<std::pair<Shard*, std::unique_ptr<search::Indexes>>> hosted_;

@@ -19,7 +19,7 @@ struct Fixture : CommandFixture {
     const std::vector<std::string_view> words = {"SCHEMA", "t", "TAG"};
     index = std::make_unique<search::Index>(
         std::make_shared<const search::Definition>(search::Definition::parse("i", words).value()),
-        keyspace(), keyspace().physical(0), reader);
+        keyspace(), keyspace().physical(0), reader, headroom);
   }
   // All keys have one slot, so that they share buckets.
   static std::string key(int number) { return "{k}" + std::to_string(number); }
@@ -39,6 +39,7 @@ struct Fixture : CommandFixture {
   }
 
   search::ColdReader reader;
+  search::Headroom headroom;
   std::unique_ptr<search::Index> index;
 };
 
@@ -105,7 +106,7 @@ TEST_CASE("indexing: a few large rows are freed when they die") {
 TEST_CASE("indexing: indexes take turns, and sweep without any spare time") {
   Fixture f;
   for (const char* name : {"a", "b"}) f.run({"FT.CREATE", name, "SCHEMA", "t", "TAG"});
-  search::Indexes indexes(f.keyspace(), f.reader, false);  // It takes the server's place.
+  search::Indexes indexes(f.keyspace(), f.reader, f.headroom, false);  // in place of the server's
   REQUIRE(indexes.find("a") != nullptr);
   const auto one_step = [&indexes] {
     return indexes.catch_up([steps = 1]() mutable { return steps-- > 0; });
@@ -131,11 +132,55 @@ TEST_CASE("indexing: a later index is built beside an earlier one") {
   Fixture f;
   for (int i = 0; i < 5; ++i) f.put_large(i);
   for (const char* name : {"a", "b"}) f.run({"FT.CREATE", name, "SCHEMA", "t", "TAG"});
-  search::Indexes indexes(f.keyspace(), f.reader, false);
+  search::Indexes indexes(f.keyspace(), f.reader, f.headroom, false);
   const search::Index& later = *indexes.find("b");
   for (int steps = 0; steps < 4; ++steps) CHECK(indexes.work());
   CHECK_FALSE(indexes.find("a")->complete());
   CHECK_FALSE(later.segments().empty());
+}
+
+TEST_CASE("indexing: an index stops where its headroom ends, and then misses no key") {
+  Fixture f;
+  SUBCASE("while it is built") {
+    for (int i = 0; i < 200; ++i) f.run({"HSET", f.key(i), "t", f.key(i)});
+    f.headroom.bytes = 1;
+    f.begin_index();
+  }
+  SUBCASE("while it catches up") {
+    f.begin_index();
+    for (int i = 0; i < 200; ++i) {
+      if (i == 1) f.headroom.bytes = 0;
+      f.change({"HSET", f.key(i), "t", f.key(i)});
+    }
+  }
+  while (f.index->work()) continue;
+  CHECK(f.living_rows() == 1);
+  CHECK(f.index->lacks_memory());
+  for (int i = 0; i < 1000 && !f.index->complete(); ++i) {
+    f.headroom.bytes = 1;
+    f.index->work();
+  }
+  CHECK(f.index->complete());
+  CHECK(f.living_rows() == 200);
+}
+
+TEST_CASE("indexing: without headroom, a change is found although its key is not noted") {
+  Fixture f;
+  f.begin_index();
+  const std::string deleted(20'000, 'd'), added(20'000, 'a');
+  f.change({"HSET", deleted, "t", "x"});
+  f.headroom.bytes = 0;
+  const size_t before = f.index->memory();
+  f.run({"DEL", deleted});
+  f.run({"HSET", added, "t", "x"});
+  for (const std::string& key : {deleted, added}) f.index->note_changed(key);
+  CHECK(f.index->memory() == before);
+  while (f.index->work()) continue;
+  CHECK(f.living_rows() == 0);
+  f.headroom = {};
+  while (f.index->work()) continue;
+  CHECK(f.index->complete());
+  CHECK(f.living_rows() == 1);
 }
 
 TEST_CASE("indexing: a key is compared with one of the prefixes") {

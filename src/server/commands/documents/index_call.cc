@@ -46,8 +46,11 @@ bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t 
 
 void reply_timeout(CommandContext& c, const IndexCall& call) {
   double built = 1;
-  for (const search::Source& source : call.sources())
+  for (const search::Source& source : call.sources()) {
+    if (source.index->lacks_memory())
+      return c.fail("OOM memory.limit has no room for the index; raise it, or drop an index");
     built = std::min(built, source.index->built());
+  }
   if (built == 1) return c.fail(search::Request::kTimedOut);
   c.fail(fmt::format("ERR the index is still being built ({:.0f}% is done): try again soon",
                      100 * built));
@@ -153,6 +156,8 @@ bool IndexCall::complete(search::Index& index) {
   while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {
     index.read_awaited(!may_pause());
     if (index.complete()) break;
+    if (index.lacks_memory()) c_.server.indexing().renew_headroom();
+    if (index.lacks_memory()) throw TimedOut();
     if (!index.work() && may_pause()) {
       check_time();
       pause_for_device();
