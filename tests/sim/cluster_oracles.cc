@@ -133,9 +133,10 @@ void ClusterWorld::compare_contents(const ClusterNode& node, Shard& shard) {
 
 // C36. C1 finds this only if a failover parts the two entries, and the chunk cannot be repeated.
 // Committed entries are left out, because they may be of a time when the shard had those slots.
+// A primary that does not serve yet may not have applied the entry that ends the move.
 void ClusterWorld::look_at_chunks(Shard& shard, const Bytes& entries) {
   const MovePart& part = shard.keyspace().catalog().holdings().part;
-  if (part.role != MovePart::kPulls || entries.size() == 0) return;
+  if (!shard.serves() || part.role != MovePart::kPulls || entries.size() == 0) return;
   visit_entries(*entries.together(), [&](const EntryHeader& header, std::string_view entry) {
     if (header.seq <= shard.commit_seq() || header.kind != EntryKind::kEffects) return true;
     bool brings_keys = false, has_progress = false;
