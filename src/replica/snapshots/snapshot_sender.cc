@@ -39,6 +39,10 @@ void SnapshotSender::begin() {
   sends_parts_ = host_.links.share_parts(to_, host_.engine.info().parts);
   reader_.emplace(ShardReader::Source{host_.keyspace, host_.cold_values, host_.checkpoint},
                   ShardReader::all_databases(), sends_parts_, later(&SnapshotSender::gather_later));
+  // A new primary may send a snapshot before it has applied the renames of its predecessors (N2).
+  *copy_ = [this](DbId, const KeyRef&, Seq) {
+    if (!gathered_) give_up("a key was renamed meanwhile");
+  };
   const LogSummary base = host_.base();
   base_ = base.last.seq;
   checkpoints_ = host_.checkpoint.finished_count() - (host_.checkpoint.running() ? 1 : 0);

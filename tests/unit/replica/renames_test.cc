@@ -3,6 +3,7 @@
 #include "store/renames.h"
 
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <deque>
 #include <memory>
@@ -292,6 +293,41 @@ TEST_CASE("renames: a damaged page, whose record has the old key, is repaired") 
     group.checkpoint(node);
     group.stop(node);
   }
+}
+
+TEST_CASE("renames: a snapshot loses none that a new primary applies meanwhile") {
+  constexpr int kLists = 20;
+  DiskGroup group(1);
+  DiskGroup::Node& first = group.primary();
+  DiskGroup::Node& heir = *group.nodes[first.id % 3 + 1];
+  DiskGroup::Node& late = *group.nodes[heir.id % 3 + 1];
+  group.stop(late);
+  for (int i = 0; i < kLists; ++i) push(*first.replica, fmt::format("{} old", i), 5);
+  // The snapshot has to be longer than its window, and the log lets go of what `late` lacks.
+  for (int round = 0; round < 4; ++round) {
+    for (int i = 0; i < 50; ++i)
+      group.put(fmt::format("{} of {}", i, round), std::string(25'000, 'x'));
+    group.step(round == 0 ? 11'000 : 50);
+    group.checkpoint_all();
+  }
+  group.change = [&first](Message* message) { return message->to.node != first.id; };
+  for (int i = 0; i < kLists; ++i)
+    first.replica->rename(fmt::format("{} old", i), fmt::format("{} new", i));
+  group.step(50);
+  group.stop(first);
+  bool begun = false;
+  group.change = [&begun](Message* message) {
+    begun = begun || std::holds_alternative<SnapshotBegin>(message->body);
+    return !std::holds_alternative<SnapshotOk>(message->body);
+  };
+  group.start(late);
+  REQUIRE(group.until([&begun] { return begun; }));
+  group.step(50);
+  REQUIRE(group.find(heir, "0 new") == nullptr);
+  group.start(first);
+  REQUIRE(group.until([&] { return group.find(heir, "0 new") != nullptr; }));
+  group.change = nullptr;
+  group.check_same();
 }
 
 TEST_CASE("renames: members agree through restarts, snapshots and handovers" *
