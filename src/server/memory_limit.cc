@@ -153,7 +153,9 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   const bool looked = checkpoint.finished_count() >= hosted.fruitful_checkpoint + 2;
   const bool futile = looked && wanted_.bytes > 0 &&
                       reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
-  if (!checkpoint.running() && changed && (fruitless || much) && !futile) checkpoint.start();
+  // A checkpoint covers only what is committed, and the rest may wait long for other members.
+  const bool covers_more = shard.commit_seq() > checkpoint.finished_seq();
+  if (!checkpoint.running() && covers_more && (fruitless || much) && !futile) checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
   if (!fruitless || may_find || shard.cold_values().frees_soon()) *exhausted = false;
   return freed;
