@@ -146,6 +146,7 @@ void Server::turn_end() {
     if (devices != nullptr) devices->submit();
   }
   offer_shared();
+  apply_memory_limit();  // Peers and clients are about to hear that a shared one holds.
   awaiters_.serve();
   front_.tracking().broadcast();
   const Dependency entries = entries_of_turn();
@@ -186,9 +187,6 @@ void Server::adopt(const SharedState& state, bool catching_up) {
   }
   const auto changed = apply_settings(front_.access().shared().settings, settings, options_);
   for (const OptionSpec* option : changed) apply_setting(*option);
-  if (std::exchange(memory_limit_changed_, false)) {
-    reactor_.post(lifetime_.guard([this] { memory_.watch(); }));
-  }
   front_.access().adopt(state, catching_up);
   hub_.shared_changed(catching_up);
 }
@@ -330,7 +328,7 @@ void Server::configure(Shard& shard) const {
 void Server::apply_setting(const OptionSpec& option) {
   if (option.name == "log.level") set_log_level(options_.log.level);
   executor_.trim_logs();
-  if (option.name == "memory.limit") memory_limit_changed_ = true;  // see after_command()
+  if (option.name == "memory.limit") memory_limit_changed_ = true;  // see apply_memory_limit()
   for (Shard* shard : shards_.all()) configure(*shard);
   front_.apply_setting(option.name);
 }

@@ -116,8 +116,7 @@ class Server {
   // Does what has to follow a whole command, transaction or script, and not the parts of one: its
   // entry is complete and new ones may be begun. False: there was nothing to do.
   bool after_command() {
-    const bool limit_changed = std::exchange(memory_limit_changed_, false);
-    if (limit_changed) memory_.watch();
+    const bool limit_changed = apply_memory_limit();
     if (!blocked_keys_.any_ready()) return limit_changed;
     serve_ready_keys();
     return true;
@@ -191,6 +190,12 @@ class Server {
   void release_gateways();
   SubscriberLinks::Source as_source() const;
   void offer_shared();
+  // A changed limit cannot be applied within a command. False: it has not changed.
+  bool apply_memory_limit() {
+    if (!std::exchange(memory_limit_changed_, false)) return false;
+    memory_.watch();
+    return true;
+  }
   void forget_tracked_keys();
   // following.cc
   std::unique_ptr<RedisSource> make_source(Net& net);

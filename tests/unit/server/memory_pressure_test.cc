@@ -302,4 +302,20 @@ TEST_CASE(
   CHECK(reply.empty());
 }
 
+TEST_CASE("memory pressure: a shared limit holds from the end of the turn that confirms it") {
+  CommandFixture f;
+  SharedState state;
+  state.revision = 1;
+  state.settings["memory.limit"] = "2mb";
+  std::vector<uint64_t> limits;
+  f.advance_ms(10);
+  f.reactor().post([&] {
+    f.server().adopt(state, false);
+    f.reactor().add_turn_end([&] { limits.push_back(f.keyspace().parts().limit()); });
+  });
+  f.advance_ms(10);
+  REQUIRE(!limits.empty());
+  CHECK(limits.front() == 2 << 20);
+}
+
 }  // namespace holdfast::memory_pressure_test
