@@ -13,7 +13,7 @@
 //  - cut: what is sent stays on the way until heal (ends and resets too); one way or both;
 //  - reset: both ends see the stream end, bytes on the way are lost;
 //  - power_off: a host goes silent without a word to its peers; power_on: its old streams are
-//    reset when a peer has sent or sends something;
+//    reset when a peer has sent or sends something, if only a keepalive probe;
 //  - pause: a host hears and accepts nothing for a time, while its system goes on to receive;
 //  - set_latency: of what is sent from then on;
 //  - a connect to a host that is cut off or silent fails after connect_timeout_ms, one that nobody

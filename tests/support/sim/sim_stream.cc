@@ -319,8 +319,22 @@ void SimStream::power_lost(const std::string& host) {
 void SimStream::power_back(const std::string& host) {
   for (int side = 0; side < 2; ++side) {
     if (ends_[side].host != host || !ends_[side].dead) continue;
-    if (pipes_[1 - side].used > 0) send(side, Kind::kReset, {});
+    if (pipes_[1 - side].used > 0) {
+      send(side, Kind::kReset, {});
+    } else if (ends_[1 - side].keepalive_s > 0) {
+      probe_later(1 - side);
+    }
   }
+}
+
+// A side that only waits learns by a keepalive probe that the other end is gone.
+void SimStream::probe_later(int side) {
+  fabric_->reactor.run_after(ends_[side].keepalive_s * 1000L, [weak = weak_from_this(), side] {
+    const auto self = weak.lock();
+    if (self == nullptr || std::exchange(self->ends_[side].ended, true)) return;
+    self->trace("probe", side, {});
+    self->queue_ready(side);
+  });
 }
 
 // --- what users hold ---

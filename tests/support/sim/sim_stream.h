@@ -58,6 +58,7 @@ class SimStream : public std::enable_shared_from_this<SimStream> {
     bool want_read = true;
     bool want_write = false;
     bool ready_queued = false;
+    int keepalive_s = 0;
   };
 
   SimStream(std::shared_ptr<SimFabric> fabric, End client, End server);
@@ -105,6 +106,7 @@ class SimStream : public std::enable_shared_from_this<SimStream> {
   void knock(int64_t give_up_ns);
   void greet();
   void refuse(const char* why);
+  void probe_later(int side);
   void run_ready(int side);
   bool readable(int side) const;
   bool writable(int side) const;
@@ -129,7 +131,7 @@ class SimConn final : public Conn {
   IoResult writev(std::span<const iovec> parts) override { return stream_->writev(side_, parts); }
   void want_read(bool on) override;
   void want_write(bool on) override;
-  void set_keepalive(int) override {}
+  void set_keepalive(int seconds) override { stream_->end(side_).keepalive_s = seconds; }
   bool move_to(Reactor&) override {
     want_read(false);
     want_write(false);

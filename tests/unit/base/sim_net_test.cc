@@ -146,6 +146,17 @@ TEST_CASE("sim net: a host without power says nothing; back, it resets what it d
   CHECK(pair.world.run_until([&] { return pair.client->closed; }));
 }
 
+TEST_CASE("sim net: a side that only waits learns of a restarted host by keepalive alone") {
+  for (const int seconds : {0, 3}) {
+    Pair pair;
+    pair.client->conn->set_keepalive(seconds);
+    pair.world.net.power_off("10.0.0.2");
+    pair.world.net.power_on("10.0.0.2");
+    pair.world.run_for(10'000);
+    CHECK(pair.client->closed == (seconds > 0));
+  }
+}
+
 TEST_CASE("sim net: closing with unread bytes is a reset; the other side still ends") {
   int lost = 0;
   for (uint64_t seed = 1; seed <= 40; ++seed) {
