@@ -130,9 +130,11 @@ void Node::make_network() {
     server_->adopt(state, catching_up);
     if (system_.gateway != nullptr) system_.gateway->adopt(state, catching_up);
   };
+  // A single server's users and settings must not replace those of a group that has begun.
+  const auto shares_with = [this] { return role_->peering().brings_data() ? nullptr : net(); };
   shared_ = std::make_unique<SharedKeeper>(
       reactor_, system_.disk, options_.engine_type == EngineType::kMem ? "" : options_.data_dir,
-      SharedKeeper::Hooks{[this] { return net(); }, adopt, system_.nonce});
+      SharedKeeper::Hooks{shares_with, adopt, system_.nonce});
 }
 
 bool Node::take_notice(const Message& message) {

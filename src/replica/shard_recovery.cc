@@ -246,6 +246,13 @@ Status Shard::join(const RecoveredShard& recovered, bool trusted) {
     if (Status status = replay(recovered); !status.ok()) return status;
     state.log = committed_;
     if (checkpoint_at_.seq > state.base.seq) state.base = checkpoint_at_;
+    // The group may have a primary already, so this replica does not lead before it is told to
+    // (Found), unless it has voted for itself to take in members. The same holds for a learner that
+    // has got only the entries from before the first change of members.
+    if (state.alone && in_group() && recovered.hard_state.voted_for == 0) {
+      state.alone = false;
+      state.base = committed_.last;
+    }
   } else {
     const Status status = read_positions(recovered, &state.log, &newest);
     if (!status.ok()) return status;

@@ -1,9 +1,11 @@
 """A single server becomes a group of three while clients write, and a single server again; and a
 store that is one of several copies is not taken for the only one."""
 import contextlib
+import shutil
 
 from fixtures import load
 from fixtures.cluster import STEADY, Cluster
+from fixtures.group import Group
 from fixtures.growing import Nodes, attempt
 from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import contents, fill
@@ -92,6 +94,92 @@ def test_the_store_of_a_single_server_founds_a_group():
         primary = wait_for("another primary", lambda: next(
             (n for n in (2, 3) if nodes.ask(n, "SHARD", "INFO")["accepting"] == 1), 0))
         check_equal(nodes.ask(primary, "DBSIZE"), 100)
+
+
+def fill_single_server(directory, changes):
+    """Of two sets of shared settings, the one that was changed more often counts as newer."""
+    with Server(directory=directory) as server, server.client() as c:
+        c("SET", "k", "single")
+        for length in range(changes, 0, -1):
+            c("SHARE", "CONFIG", "SET", "slowlog-max-len", length)
+        server.stop()
+
+
+def key_and_setting(client):
+    return client("GET", "k"), client("CONFIG", "GET", "slowlog-max-len")[1]
+
+
+def serves_nothing(port):
+    with Client(port) as c:
+        replies = c.pipeline([["GET", "k"], ["SET", "k", "late"]])
+    return all(str(reply).startswith("CLUSTERDOWN") for reply in replies)
+
+
+def test_a_group_that_has_begun_refuses_the_store_of_a_single_server():
+    with Group("cluster.failure_timeout_ms=2000") as group:
+        primary = group.primary()
+        group.ask(primary, "SET", "k", "group")
+        for length in 10, 11:
+            group.ask(primary, "SHARE", "CONFIG", "SET", "slowlog-max-len", length)
+        node = primary % 3 + 1
+        late = group.servers[node]
+        late.kill()
+        for changes in 1, 5:
+            shutil.rmtree(late.directory / "data")
+            fill_single_server(late.directory, changes)
+            late.start()
+            check(serves_nothing(late.port), "there are two primaries")
+            check_equal(late.process.wait(timeout=60), 78)
+            late.close()
+            check("has data too" in late.log() and "holdfast import" in late.log(), late.log())
+            with group.client(group.primary()) as c:
+                check_equal(key_and_setting(c), (b"group", b"11"))
+            with Server(directory=late.directory) as single, single.client() as c:
+                check_equal(key_and_setting(c), (b"single", b"1"))
+        shutil.rmtree(late.directory / "data")
+        late.start()
+        wait_for("its copy", lambda: group.shard(node)["commit"] > 0)
+
+
+def test_the_store_of_a_single_server_waits_for_all_founders():
+    """A member that does not answer may have a group's data, even if most of them are empty."""
+    with Nodes() as nodes:
+        fill_single_server(nodes.directory / "3", 1)
+        with Server("cluster.replication=raft", f"cluster.members={nodes.members}",
+                    "cluster.node=3", "cluster.first_nodes=2", f"resp.port={nodes.ports[3]}",
+                    directory=nodes.directory / "3", wait=False) as spare:
+            _, error = spare.process.communicate(timeout=30)
+            check(spare.process.returncode == 78 and "cluster.first_nodes" in error, error)
+        for node in 3, 1:
+            nodes.start_member(node)
+            check(serves_nothing(nodes.ports[3]), f"it serves once node {node} has started")
+        nodes.servers[3].stop()
+        for node in 3, 2:
+            nodes.start_member(node)
+        wait_for("all vote", lambda: nodes.kinds(3) == {n: "voter" for n in (1, 2, 3)})
+        check_equal(nodes.ask(3, "GET", "k"), b"single")
+        for node in 1, 2:
+            wait_for("the shared setting", lambda n=node: list(
+                nodes.ask(n, "CONFIG", "GET", "slowlog-max-len").values()) == [b"1"])
+
+
+def test_a_learner_with_a_part_of_a_single_servers_log_does_not_lead():
+    """That part names no members, just like the log of a server that has always been alone."""
+    with Nodes() as nodes:
+        nodes.start(1, "engine.wal_bytes=256mb")  # so that it sends its log, and no snapshot
+        with Client(nodes.ports[1]) as c:
+            for _ in range(30):
+                c.pipeline([["SET", f"k{i}", "v" * 10_000] for i in range(100)])
+        nodes.start_member(2)
+        nodes.ask(1, "CONFIG", "SET", "cluster.replication", "raft", "cluster.node", 1,
+                  "cluster.members", nodes.members)
+        wait_for("node 2 can be added", lambda: attempt(nodes, "SHARD", "ADDMEMBER", 2))
+        while nodes.ask(2, "SHARD", "INFO")["durable"] == 0:
+            pass  # wait_for() would sleep through the whole copy
+        nodes.servers[2].kill()
+        nodes.start_member(2)
+        check(nodes.ask(2, "SHARD", "INFO")["role"] != b"primary", "there are two primaries")
+        wait_for("node 2 votes", lambda: nodes.kinds().get(2) == "voter")
 
 
 def test_a_single_server_with_databases_becomes_a_cluster():

@@ -97,7 +97,17 @@ Status Group::start(Shard& shard) {
   }
   for (const GroupMember& member : members_) look_for(member);
   if (!begins) return {};
+  // The founders would not wait for this node, and could begin a group of their own.
+  if (brings_data() && !is_founder(own.node)) {
+    return Status::invalid(
+        "cluster.node: a group can begin with the data of a single server only on one of its "
+        "first nodes; use a lower number, or raise cluster.first_nodes on all members");
+  }
   follow_ranks();
+  if (brings_data()) {
+    log_info("the data of a single server is served once the other members have started empty");
+    wait_with_data(0);
+  }
   form();
   look_later();
   return {};
@@ -119,7 +129,8 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
       shard_->disconnected(peer);
       unformed_.erase(peer.node);  // what it says next may be that it has formed one
     }
-    if (up) connected(peer.node);
+    if (up && is_new()) say_new(peer);
+    if (up && !brings_data()) connected(peer.node);
     if (others_.on_link) others_.on_link(peer, up);
   };
   hooks.is_spare = [this](NodeId node) {
@@ -162,9 +173,13 @@ void Group::leave() {
 }
 
 void Group::on_message(const Message& message) {
+  const bool unformed = std::holds_alternative<Unformed>(message.body);
+  // Another group's log or users would replace this store's. A rank is told only once.
+  if (brings_data() && !unformed && !std::holds_alternative<RankIs>(message.body)) return;
   if (on_notice(message)) return;
-  if (std::holds_alternative<Unformed>(message.body)) {
+  if (unformed) {
     unformed_[message.from.node] = {message.from.store, message.epoch == 0};
+    if (brings_data() && all_others_are_new()) begin_with_data();
   } else if (std::holds_alternative<Busy>(message.body)) {
     shard_->replica()->step(MemberBusy{message.from});
     if (others_.on_message) others_.on_message(message);
@@ -181,29 +196,50 @@ bool Group::is_founder(NodeId node) const {
   return std::cmp_less(std::ranges::count_if(members_, lower), options_.cluster_first_nodes);
 }
 
-void Group::form() {
+bool Group::is_new() const {
   const ReplicaCore& core = shard_->replica()->core();
-  if (core.last().seq != 0 || !core.membership().voters.empty() || !core.trusted()) return;
+  return core.last().seq == 0 && core.membership().voters.empty() && core.trusted();
+}
+
+bool Group::brings_data() const {
+  if (shard_ == nullptr) return false;
+  const ReplicaCore& core = shard_->replica()->core();
+  return core.epoch() == 0 && core.last().seq != 0 && core.membership().voters.empty() &&
+         core.trusted();
+}
+
+// REQUIRES: its link is up.
+bool Group::says_new(NodeId node) const {
+  const auto said = unformed_.find(node);
+  return said != unformed_.end() && said->second.is_new &&
+         said->second.store == peers_->link(node)->peer().store;
+}
+
+// Only founders have to be there.
+bool Group::all_others_are_new() const {
+  return std::ranges::all_of(members_, [this](const GroupMember& member) {
+    if (member.node == peers_->self().node) return true;
+    return peers_->link(member.node)->up() ? says_new(member.node) : !is_founder(member.node);
+  });
+}
+
+void Group::say_new(const Member& to) { peers_->send({0, 0, peers_->self(), to, Unformed{}}); }
+
+void Group::form() {
+  if (!is_new()) return;
+  const ReplicaCore& core = shard_->replica()->core();
   Membership members;
-  bool all = is_founder(core.self().node);
   for (const GroupMember& member : members_) {
     if (member.node == core.self().node) {
       members.voters.push_back(core.self());
       continue;
     }
     const PeerLink* link = peers_->link(member.node);
-    const bool founder = is_founder(member.node);
-    if (!link->up()) {
-      all = all && !founder;
-      continue;
-    }
-    const auto said = unformed_.find(member.node);
-    all = all && said != unformed_.end() && said->second.is_new &&
-          said->second.store == link->peer().store;
-    if (founder) members.voters.push_back(link->peer());
-    peers_->send({0, 0, core.self(), link->peer(), Unformed{}});
+    if (!link->up()) continue;
+    if (is_founder(member.node)) members.voters.push_back(link->peer());
+    say_new(link->peer());
   }
-  if (all) {
+  if (is_founder(core.self().node) && all_others_are_new()) {
     std::sort(members.voters.begin(), members.voters.end());
     log_info("the group is formed", {{"members", members.voters.size()}});
     // A new group has no release to go back to, unless a founder runs one. Coordinators leave this
@@ -217,6 +253,40 @@ void Group::form() {
     return;
   }
   reactor_.run_after(kFormMs, lifetime_.guard([this] { form(); }));
+}
+
+// No message says that a member has data. But a new one says Unformed ten times a second, so one
+// that is heard for seconds without that is not new.
+void Group::wait_with_data(int looks) {
+  constexpr int kSilentLooks = 30, kHurriedLooks = 300;
+  if (!brings_data()) return;
+  if (all_others_are_new()) return begin_with_data();
+  for (const GroupMember& member : members_) {
+    const PeerLink* link = peers_->link(member.node);
+    if (link == nullptr) continue;
+    // Clients are waiting, and the others are probably being started just now.
+    if (looks < kHurriedLooks && is_founder(member.node)) peers_->hurry(member.node);
+    int& silent = silent_looks_[member.node];
+    silent = link->hears() && !says_new(member.node) ? silent + 1 : 0;
+    if (silent < kSilentLooks) continue;
+    const std::string why =
+        "this node has the data of a single server, but node " + std::to_string(member.node) +
+        " of the group has data too. To join that group, move data.dir away and start empty; to "
+        "keep its keys, start a single server on it and copy them with holdfast import. To begin "
+        "a new group with this data, start all other members empty";
+    log_error("stopping: the group has begun without this node's data", {{"reason", why}});
+    return system_.ended(ExitCode::kConfig, why);
+  }
+  const int next = std::min(looks + 1, kHurriedLooks);
+  reactor_.run_after(kFormMs, lifetime_.guard([this, next] { wait_with_data(next); }));
+}
+
+void Group::begin_with_data() {
+  shard_->replica()->step(Found{{{peers_->self()}, {}}});
+  take_in_members();
+  for (const NodeId node : peers_->nodes()) {
+    if (peers_->link(node)->up()) connected(node);
+  }
 }
 
 void Group::look_later() {

@@ -15,8 +15,9 @@
 // to members that it knows from before, as others may be of another group. It has data, so no new
 // group forms on its word.
 //
-// The store of a single server may be the first member of a new group: then that takes the others
-// in, one after the other, and serves meanwhile.
+// The store of a single server may be the first member of a new group. It too waits until all other
+// founders have said that they are new, and then takes them in one by one, and serves meanwhile. If
+// another member has data, the group has begun without it, and its node stops.
 //
 // Threads: the reactor's.
 #pragma once
@@ -70,11 +71,18 @@ class Group final : public Peering {
   // Who serves, as the map of a cluster with one shard, for a gateway. Without a revision.
   ClusterMap map() const;
   PeerNet* net() override { return peers_.get(); }
+  bool brings_data() const override;
 
  private:
   Status listen(Shard& shard, const GroupMember& own);
   void on_message(const Message& message);
+  bool is_new() const;
+  bool says_new(NodeId node) const;
+  bool all_others_are_new() const;
+  void say_new(const Member& to);
   void form();
+  void wait_with_data(int looks);
+  void begin_with_data();
   void look_later();
   void offer();
   void follow_ranks();
@@ -101,6 +109,7 @@ class Group final : public Peering {
   };
   std::map<NodeId, Unbound> unformed_;  // who said so
   bool takes_in_ = false;               // who is unformed
+  std::map<NodeId, int> silent_looks_;  // for how long each was heard, but did not say so
   // As the others know this member since it listens for them, whatever the options say later.
   struct Known {
     uint64_t cluster = 0;

@@ -25,6 +25,8 @@ class Peering {
   // "HOST:PORT" of a node for clients; empty if it is not known.
   virtual std::string client_address(NodeId node) const = 0;
   virtual GroupPeer peer(NodeId node) const = 0;
+  // It has a single server's data for a new group, and does not know yet that its peers are new.
+  virtual bool brings_data() const { return false; }
 
   // Is offered each message first, and returns true for those that are about no shard and no map.
   std::function<bool(const Message&)> on_notice = [](const Message&) { return false; };

@@ -163,7 +163,16 @@ Status ElectedCore::may_change(const Membership& to) const {
 }
 
 // Every first member writes the same first entry, of epoch 0, so their logs have it in common.
+// A single server's log needs none: it goes on as it did before it was meant for a group.
 void ElectedCore::policy_found(const Membership& members) {
+  if (last().seq != 0) {
+    configs_ = {{last().seq, members}};
+    adopt();
+    lead_alone();
+    set_role(Role::kPrimary);
+    act(Committed{committed()});
+    return;
+  }
   EntryHeader header;
   header.kind = EntryKind::kMembers;
   header.seq = 1;

@@ -73,7 +73,9 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
       core.check_handover();
     }
     void operator()(const Found& found) const {
-      if (core.last().seq == 0) core.policy_found(found.members);
+      const bool of_single = core.epoch() == 0 && core.members_.empty() &&
+                             found.members == Membership{{core.self()}, {}};
+      if (core.last().seq == 0 || of_single) core.policy_found(found.members);
     }
     void operator()(const ChangeMembers& change) const { core.policy_change(change.to); }
     void operator()(const StoreFailed&) const {

@@ -71,8 +71,8 @@ struct HandOver {
 struct LearnerIs {
   Member learner;
 };
-// These are the first members of an elected group: nothing, if there is a log already. Every one of
-// them has to be told the same.
+// These are the first members of an elected group, each of which has to be told the same. Nothing
+// happens if there is a log already, unless it is a single server's and they are this one alone.
 struct Found {
   Membership members;
 };
