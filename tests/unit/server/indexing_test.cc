@@ -8,6 +8,7 @@
 
 #include "search/indexes.h"
 #include "tests/support/command_fixture.h"
+#include "tests/support/disk_server.h"
 
 namespace holdfast::indexing_test {
 
@@ -41,6 +42,42 @@ struct Fixture : CommandFixture {
   search::ColdReader reader;
   search::Headroom headroom;
   std::unique_ptr<search::Index> index;
+};
+
+// A server whose memory the test fills. Its indexes may always have about 12 MiB.
+struct LimitedServer : DiskServer {
+  explicit LimitedServer(std::shared_ptr<uint64_t> counter = std::make_shared<uint64_t>())
+      : DiskServer(options(), hooks(counter)), used(std::move(counter)) {}
+  static Options options() {
+    Options options;
+    options.memory_limit = kLimit;
+    return options;
+  }
+  static ServerHooks hooks(const std::shared_ptr<uint64_t>& used) {
+    ServerHooks hooks;
+    hooks.memory_used = [used] { return *used; };
+    return hooks;
+  }
+  // Each key takes more than 256 KiB of the index.
+  void put_large(int count) {
+    for (int i = 0; i < count; ++i) {
+      const std::string key = "k" + std::to_string(i);
+      REQUIRE(run({"HSET", key, "t", key + std::string(256 << 10, 'x')}) == ":1\r\n");
+    }
+  }
+  void create_index() {
+    REQUIRE(run({"FT.CREATE", "i", "PREFIX", "1", "k", "SCHEMA", "t", "TAG", "n", "NUMERIC"}) ==
+            "+OK\r\n");
+  }
+  void fill_memory(uint64_t bytes) {
+    *used = bytes;
+    advance_ms(1000);
+    REQUIRE(run({"SET", "more", "x"}).starts_with("-OOM"));
+  }
+  std::string count() { return run({"FT.SEARCH", "i", "*", "LIMIT", "0", "0"}); }
+
+  static constexpr uint64_t kLimit = 64 << 20;
+  std::shared_ptr<uint64_t> used;
 };
 
 }  // namespace
@@ -181,6 +218,28 @@ TEST_CASE("indexing: without headroom, a change is found although its key is not
   while (f.index->work()) continue;
   CHECK(f.index->complete());
   CHECK(f.living_rows() == 1);
+}
+
+TEST_CASE("indexing: when other data fills the limit too, only small indexes grow") {
+  LimitedServer f;
+  int keys = 60;
+  uint64_t used = 2 * f.kLimit;
+  bool grows = true;
+  SUBCASE("a large index") { grows = false; }
+  SUBCASE("a small index") { keys = 10; }
+  SUBCASE("just over the limit") { used = f.kLimit + 1; }
+  const std::string all = "*1\r\n:" + std::to_string(keys) + "\r\n";
+  f.create_index();
+  f.put_large(keys);
+  REQUIRE(f.run({"HSET", "k0", "n", "1"}) == ":1\r\n");
+  REQUIRE(f.server().indexing().memory() < f.kLimit);
+  f.fill_memory(used);
+  CHECK(f.count() == all);
+  REQUIRE(f.run({"HDEL", "k0", "n"}) == ":1\r\n");
+  CHECK(f.count().starts_with(grows ? all : "-OOM memory.limit has no room for the index"));
+  *f.used = 0;
+  f.advance_ms(1000);
+  CHECK(f.count() == all);
 }
 
 TEST_CASE("indexing: a key is compared with one of the prefixes") {
