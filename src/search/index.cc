@@ -45,6 +45,11 @@ bool is_mostly_dead(const Segment& segment) {
   return 2 * segment.living() < segment.size() || 2 * segment.dead_memory() > segment.memory();
 }
 
+// Less would not be worth indexing the living keys anew.
+bool is_partly_dead(const Segment& segment) {
+  return segment.memory() >= kLeastSweptBytes && 8 * segment.dead_memory() > segment.memory();
+}
+
 }  // namespace
 
 Index::Index(std::shared_ptr<const Definition> definition, Keyspace& keyspace, DbId db,
@@ -323,6 +328,14 @@ bool Index::work() {
     scan_some();
   } else if (!to_sweep_.empty()) {
     sweep_some();
+  } else if (scan_) {
+    // Dead rows must not keep out the keys that the index lacks.
+    const auto found =
+        std::ranges::find_if(segments_, [](const auto& each) { return is_partly_dead(*each); });
+    if (found == segments_.end()) return false;
+    if (found->get() == open_) open_ = nullptr;
+    to_sweep_.push_back((*found)->number());
+    swept_ = {};
   } else {
     return false;
   }

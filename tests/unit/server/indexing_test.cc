@@ -220,6 +220,27 @@ TEST_CASE("indexing: without headroom, a change is found although its key is not
   CHECK(f.living_rows() == 1);
 }
 
+TEST_CASE("indexing: an index that lacks memory gives up its dead rows") {
+  Fixture f;
+  for (int i = 0; i < 100; ++i) f.run({"HSET", f.key(i), "t", std::string(2000, 'x') + f.key(i)});
+  f.begin_index();
+  while (f.index->work()) continue;
+  const size_t most = f.index->memory() * 4 / 5;
+  f.begin_index();
+  const auto work_within_bound = [&] {
+    do {
+      f.headroom.bytes = most;
+      f.headroom.take(f.index->memory());
+    } while (f.index->work());
+  };
+  work_within_bound();
+  REQUIRE(f.index->lacks_memory());
+  for (int i = 70; i < 100; ++i) f.change({"DEL", f.key(i)});
+  work_within_bound();
+  CHECK(f.index->complete());
+  CHECK(f.living_rows() == 70);
+}
+
 TEST_CASE("indexing: when other data fills the limit too, only small indexes grow") {
   LimitedServer f;
   int keys = 60;
