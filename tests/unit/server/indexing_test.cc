@@ -263,6 +263,29 @@ TEST_CASE("indexing: when other data fills the limit too, only small indexes gro
   CHECK(f.count() == all);
 }
 
+TEST_CASE("indexing: DD deletes the same keys whether or not the index has room") {
+  LimitedServer f;
+  f.create_index();
+  for (int i = 0; i < 1000; ++i)
+    f.run({"HSET", "k" + std::string(100, '-') + std::to_string(i), "t", "x", "n", "1"});
+  f.put_large(60);
+  f.run({"HSET", "k:changed", "t", "x", "n", "1"});
+  f.run({"HSET", "k:broken", "n", "no number"});
+  f.run({"SET", "k:string", "x"});
+  f.run({"HSET", "other", "t", "x"});
+  SUBCASE("it has room") {}
+  SUBCASE("it has none to note the deletions") { f.fill_memory(2 * f.kLimit); }
+  SUBCASE("it lacks a key") {
+    f.fill_memory(2 * f.kLimit);
+    f.run({"HDEL", "k:changed", "n"});
+    REQUIRE(f.count().starts_with("-OOM"));
+  }
+  CHECK(f.run({"FT.DROPINDEX", "i", "DD"}) == "+OK\r\n");
+  CHECK(f.run({"FT._LIST"}) == "*0\r\n");
+  CHECK(f.run({"DBSIZE"}) == ":3\r\n");
+  CHECK(f.run({"EXISTS", "k:broken", "k:string", "other"}) == ":3\r\n");
+}
+
 TEST_CASE("indexing: a key is compared with one of the prefixes") {
   const std::vector<std::string_view> words = {"PREFIX", "7",  "ba", "d",      "b", "b",
                                                "ac",     "aa", "bz", "SCHEMA", "t", "TAG"};

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "search/aggregate/aggregator.h"
@@ -27,6 +28,14 @@
 namespace holdfast {
 
 inline constexpr uint16_t kReadsIndex = kKeyRO | kKeyAccess;
+
+// How far FT.DROPINDEX has come through the keyspace, where it cannot use the index's rows.
+struct KeyWalk {
+  // The walk begins again if one of these changes.
+  std::vector<std::tuple<std::shared_ptr<const bool>, Epoch, SlotSet>> sources;
+  int slot = 0;
+  uint64_t place = 0;
+};
 
 struct IndexProgress : CallProgress {
   std::optional<PlaceInLine> place;
@@ -41,6 +50,7 @@ struct IndexProgress : CallProgress {
   FreedInSteps<search::Aggregator> aggregator;
   std::vector<Epoch> epochs;         // of the shards, when the aggregator began
   std::shared_ptr<size_t> fetching;  // how many values of the page are on their way, if any
+  std::optional<KeyWalk> walk;
 };
 
 // The shards of a command on indexes. Nothing, and the error is replied, if it cannot run here.

@@ -5,8 +5,10 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "search/record.h"
 #include "server/commands/documents/index_call.h"
 #include "server/commands/documents/search_replies.h"
 #include "server/commands/documents/upgrades.h"
@@ -153,8 +155,13 @@ void put_alias(CommandContext& c, std::string_view index, AliasChange change) {
   if (may_use_new_definitions(c, lack)) put_definition(c, lack, alias, wanted);
 }
 
-// False if the call is answered, or has paused.
-bool erase_indexed_keys(CommandContext& c, IndexCall& call) {
+void erase_key_of(CommandContext& c, const search::Index& index, const KeyRef& key) {
+  c.emit(Effect::erase(index.db(), key));
+  c.notify(NotifyClass::kGeneric, "del", index.db(), key);
+}
+
+// False: the call has paused. Throws TimedOut.
+bool erase_keys_of_rows(CommandContext& c, IndexCall& call) {
   constexpr size_t kRowsInStep = 256;
   if (!call.bring_up_to_date()) return false;
   for (const search::Source& source : call.sources()) {
@@ -167,14 +174,81 @@ bool erase_indexed_keys(CommandContext& c, IndexCall& call) {
         const auto row = static_cast<search::Row>(at);
         if (!segment.shows(row) || (source.slots != nullptr && !(*source.slots)[segment.slot(row)]))
           continue;
-        const KeyRef key = c.keyspace().key(segment.key(row)->name());
-        c.emit(Effect::erase(source.index->db(), key));
-        c.notify(NotifyClass::kGeneric, "del", source.index->db(), key);
+        erase_key_of(c, *source.index, c.keyspace().key(segment.key(row)->name()));
       }
       if (c.shard().entry_bytes() != before && call.pauses()) return false;
     }
   }
   return true;
+}
+
+// A key that cannot be indexed stays, so its value has to be read. False: the key stays.
+bool erase_if_indexable(CommandContext& c, const search::Index& index, std::string_view name) {
+  const KeyRef key = c.keyspace().key(name);
+  c.expire(index.db(), key);
+  const Object* object = c.keyspace().find_value(index.db(), key);
+  if (object == nullptr) return true;
+  const search::Definition& definition = *index.definition();
+  std::vector<search::FieldValues> values(definition.fields.size());
+  if (!search::read_row(definition.fields, *object, values).empty()) return false;
+  if (!search::count_terms(definition, values).empty()) return false;
+  erase_key_of(c, index, key);
+  return true;
+}
+
+// Takes the walk through one bucket. False: the call has paused. Throws TimedOut.
+bool erase_keys_of_bucket(CommandContext& c, IndexCall& call, const search::Index& index) {
+  KeyWalk& walk = *call.progress().walk;
+  const search::Definition& definition = *index.definition();
+  bool has_keys = false;
+  Names names;
+  const uint64_t next = index.keyspace().scan_slot(
+      index.db(), static_cast<SlotId>(walk.slot), walk.place, [&](const Object* object) {
+        has_keys = true;
+        if (object->type() == definition.on && definition.covers(object->key()))
+          names.emplace_back(object->key());
+      });
+  if (!names.empty()) c.bind_all(call.shard_of(index));
+  // A pause repeats the bucket, so one after a key that stays could come again and again.
+  for (const std::string& name : names) {
+    if (erase_if_indexable(c, index, name) && call.pauses()) return false;
+  }
+  walk.place = next;
+  if (next == 0) ++walk.slot;
+  return !has_keys || !call.pauses();
+}
+
+// False: the call has paused. Throws TimedOut.
+bool erase_keys_by_walk(CommandContext& c, IndexCall& call) {
+  KeyWalk anew;
+  for (const search::Source& source : call.sources()) {
+    anew.sources.emplace_back(source.index->identity(), call.shard_of(*source.index).epoch(),
+                              source.slots != nullptr ? *source.slots : SlotSet());
+  }
+  std::optional<KeyWalk>& walk = call.progress().walk;
+  if (!walk || walk->sources != anew.sources) walk = std::move(anew);
+  while (walk->slot < kSlotCount) {
+    const auto source = std::ranges::find_if(call.sources(), [&walk](const search::Source& each) {
+      return each.slots == nullptr || (*each.slots)[walk->slot];
+    });
+    if (source == call.sources().end()) {
+      ++walk->slot;
+    } else if (!erase_keys_of_bucket(c, call, *source->index)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+// To refuse would leave the work half done, because other nodes or earlier slices have erased keys.
+// False: the call has paused. Throws TimedOut.
+bool erase_indexed_keys(CommandContext& c, IndexCall& call) {
+  try {
+    if (!call.progress().walk) return erase_keys_of_rows(c, call);
+  } catch (const IndexCall::TimedOut&) {
+    call.check_time();  // If there is time left, the index cannot be completed.
+  }
+  return erase_keys_by_walk(c, call);
 }
 
 // Erases the entries that `choose` names in each shard, and replies. `if_none` is the error if
