@@ -286,6 +286,32 @@ TEST_CASE("indexing: DD deletes the same keys whether or not the index has room"
   CHECK(f.run({"EXISTS", "k:broken", "k:string", "other"}) == ":3\r\n");
 }
 
+TEST_CASE("indexing: a transaction does not wait for what only a later turn can bring") {
+  LimitedServer f;
+  for (int i = 0; i < 3000; ++i)
+    f.run({"HSET", "k" + std::to_string(i), "t", std::string(200, 'x')});
+  f.fill_memory(2 * f.kLimit);
+  *f.used = 0;
+  f.advance_ms(1000);
+  f.create_index();
+  f.run({"MULTI"});
+  std::string wanted;
+  SUBCASE("a search") {
+    f.run({"FT.SEARCH", "i", "*"});
+    wanted = "*1\r\n-ERR the index is still being built";
+  }
+  SUBCASE("DD") {
+    f.run({"FT.DROPINDEX", "i", "DD"});
+    f.run({"DBSIZE"});
+    wanted = "*2\r\n+OK\r\n:0\r\n";
+  }
+  // While values leave memory, the index reads no more until those on their way have come.
+  *f.used = 2 * f.kLimit;
+  REQUIRE(f.reactor().run_until([&f] { return f.server().memory().makes_room(); }, 1000));
+  const std::string reply = f.run({"EXEC"});
+  CHECK_MESSAGE(reply.starts_with(wanted), reply);
+}
+
 TEST_CASE("indexing: a key is compared with one of the prefixes") {
   const std::vector<std::string_view> words = {"PREFIX", "7",  "ba", "d",      "b", "b",
                                                "ac",     "aa", "bz", "SCHEMA", "t", "TAG"};

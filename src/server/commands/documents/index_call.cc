@@ -158,7 +158,8 @@ bool IndexCall::complete(search::Index& index) {
     if (index.complete()) break;
     if (index.lacks_memory()) c_.server.indexing().renew_headroom();
     if (index.lacks_memory()) throw TimedOut();
-    if (!index.work() && may_pause()) {
+    if (!index.work()) {
+      if (!may_pause()) throw TimedOut();  // Only a later turn could let the index go on.
       check_time();
       pause_for_device();
       return false;

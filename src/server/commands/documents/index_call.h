@@ -65,7 +65,7 @@ void reply_timeout(CommandContext& c, const IndexCall& call);
 
 class IndexCall {
  public:
-  // Thrown by check_time(), and at once if an index lacks the memory to become complete.
+  // Thrown by check_time(), and at once if the call cannot complete an index.
   struct TimedOut {};
 
   IndexCall(CommandContext& c, int64_t timeout_ms);
