@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from fixtures.cluster import PATIENT, STEADY, Cluster
+from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of
 from fixtures.group import Group, check_same_data
 from fixtures.harness import Client, Server, check, check_equal, info, main, run, wait_for
 
@@ -82,6 +83,53 @@ def test_many_indexes_of_one_key_stay_within_the_bound(long_part):
             client.pipeline([("FT.DROPINDEX", name) for name in names[3:]])
             names = names[:3]
             wait_for("the other indexes", lambda: search(client) == [[1]] * 3)
+
+
+@pytest.mark.parametrize("kind", [GroupDoors, ClusterDoors])
+def test_an_index_without_room_refuses_through_failovers_and_recovers(kind):
+    """The whole index would take about 250 MB at each node."""
+    keys = [f"k{k}" for k in range(300)]
+    fields = [word for i in range(8) for word in ("t", "AS", f"t{i}", "TEXT")]
+    counts = [("FT.SEARCH", "i", "*", "LIMIT", 0, 0),
+              ("FT.AGGREGATE", "i", "*", "GROUPBY", 0, "REDUCE", "COUNT", 0, "AS", "n")]
+
+    def is_refused(reply):
+        return str(reply).startswith("OOM memory.limit has no room for the index")
+
+    def ask_until(what, is_reached, count):
+        """The replies are checked afterwards, because wait_for() passes over failures."""
+        seen = []
+
+        def ask():
+            seen.append(c.pipeline(counts))
+            return all(map(is_reached, seen[-1]))
+        wait_for(what, ask, 120)
+        for replies in seen:
+            for reply, whole in zip(replies, ([count], [1, [b"n", b"%d" % count]])):
+                check(reply == whole or is_refused(reply) or "still being built" in str(reply) or
+                      "Timeout" in str(reply), f"{what}: {reply}")
+
+    def overfill():
+        for key in keys:
+            c("HSET", key, "t", " ".join(f"{key}x{i}" for i in range(1000)))
+        check_equal(c("FT.CREATE", "i", "SCHEMA", *fields), "OK")
+        ask_until("the index to refuse", is_refused, len(keys))
+
+    with doors_of(kind, sets=["memory.limit=32mb"]) as doors, connect(doors.ports["lone"]) as c:
+        overfill()
+        doors.hand_over()
+        ask_until("a refusal after a handover", is_refused, len(keys))
+        doors.kill_and_restart(0)
+        ask_until("a refusal after a failover", is_refused, len(keys))
+        check_equal(c("DEL", *keys[10:]), len(keys) - 10)
+        ask_until("the index to recover", lambda reply: isinstance(reply, list), 10)
+        doors.hand_over()
+        ask_until("another copy to recover", lambda reply: isinstance(reply, list), 10)
+        check_equal(c("FT.DROPINDEX", "i"), "OK")
+        wait_for("room for writes", lambda: c("SET", "other", "x"))
+        overfill()
+        check_equal(c("FT.DROPINDEX", "i", "DD"), "OK")
+        check_equal((c("DBSIZE"), c("FT._LIST")), (1, []))
 
 
 def test_large_requests_wait_in_their_sockets():
