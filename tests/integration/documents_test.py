@@ -13,8 +13,8 @@ import tempfile
 from fixtures.backups import Following, holdfast, wait_until_backed_up
 from fixtures.doors import ClusterDoors, connect, doors_of
 from fixtures.following import follow, has_all, same_data
-from fixtures.harness import (Client, Server, Skipped, check, check_equal, info, main, promise, run,
-                              wait_for)
+from fixtures.harness import (Client, ReplyError, Server, Skipped, check, check_equal, info, main,
+                              promise, run, wait_for)
 from fixtures.reference import Redis
 
 WORDS = "red green blue fox foxes dog running runs quick lazy brown river stone".split()
@@ -95,11 +95,18 @@ def test_a_cluster_answers_as_one_server_through_kills_and_moves():
         doors.kill_and_restart(0)
         check_equal(answers(many), wanted)
         doors.cluster.admin("SHARD", "SPLIT", 1)
+        seen = []
 
         def has_moved():
-            check_equal(answers(many), wanted)
+            """The answers are compared afterwards, because wait_for() passes over failures."""
+            try:
+                seen.append(answers(many))
+            except (ReplyError, OSError) as error:
+                seen.append(error)
             return not doors.cluster.admin("SHARD", "MOVES")
         wait_for("a new shard to get its slots", has_moved, 60)
+        for answered in seen:
+            check_equal(answered, wanted)
         check_equal(answers(many), wanted)
         check_equal(many("FT.DROPINDEX", "i", "DD"), "OK")
         check_equal((many("DBSIZE"), many("FT._LIST")), (1, []))
