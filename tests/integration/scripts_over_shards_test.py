@@ -249,6 +249,38 @@ def test_nobody_sees_a_key_expire_that_a_script_prolongs(connect, c):
         check_equal([other.read(), c("GET", "a")], [int(seen is not None), seen])
 
 
+def scanned(c):
+    cursor, keys = c("SCAN", 0)
+    while cursor != b"0":
+        cursor, more = c("SCAN", cursor)
+        keys += more
+    return keys
+
+
+def test_a_key_is_listed_while_a_script_may_prolong_it(connect, c):
+    """The lock on {a}kept also keeps {a}gone from being erased, which is locked only once due."""
+    script = ("local found = redis.call('exists', KEYS[1]) "
+              "while #redis.call('keys', 'go') == 0 do end "
+              "redis.call('persist', KEYS[1]) return found")
+
+    def lock(client, key, other):
+        client.send("EVAL", script, 2, key, other)
+        wait_for("the lock", lambda: "locked" in str(c("WHY", key)))
+
+    for key in "{a}gone", "{a}kept":
+        c("SET", key, 1, "PX", 1000)
+    due_ms = c("PEXPIRETIME", "{a}kept")
+    with connect() as early, connect() as late:
+        lock(early, "{a}kept", "b")
+        until_ms(c, due_ms + 10)
+        lock(late, "{a}gone", "c")
+        listings = [c("KEYS", "*"), scanned(c), [c("RANDOMKEY")]]
+        c("SET", "go", 1)
+        check_equal(late.read(), 0)
+        if early.read():  # Otherwise it began too late to find its key.
+            check_equal(listings, [[b"{a}kept"]] * 3)
+
+
 def test_a_scripts_read_of_a_hash_keeps_no_field_alive(connect, c):
     c("HSET", "a", "due", 1, "other", 2)
     c("HPEXPIRE", "a", 1000, "FIELDS", 1, "due")

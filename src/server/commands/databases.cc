@@ -3,7 +3,8 @@
 //
 // What must hold: a reply that shows (or depends on) a whole database waits for its newest change;
 // a key that has expired is in no listing, though DBSIZE counts it until it is erased, as Redis's
-// does; emptying a database that is empty changes nothing.
+// does; a key that may yet be prolonged has not expired; emptying a database that is empty changes
+// nothing.
 #include <algorithm>
 #include <bitset>
 #include <optional>
@@ -16,6 +17,7 @@
 #include "server/commands/families.h"
 #include "server/commands/within.h"
 #include "server/context.h"
+#include "server/cross_shard/obstacles.h"
 #include "server/server.h"
 #include "server/session.h"
 #include "server/sync/followers.h"
@@ -29,8 +31,24 @@ namespace {
 // Expired keys that RANDOMKEY draws before it looks for a live one in order.
 constexpr int kRandomTries = 100;
 
+// A transaction over shards runs at the time at which it began, so it may still prolong a key that
+// has come due under its lock. A trial cannot tell its own locks from those of others, and must
+// agree with its own reads, so it goes by its time alone.
+bool may_be_prolonged(const CommandContext& c, const Object& object) {
+  const Shards& shards = c.server.shards();
+  if (!may_meet_locks(shards, {.everywhere = true}) || c.origin.is_trial) return false;
+  const KeyRef key = shards.key(object.key());
+  const Shard* shard = shards.of_slot(owning_slot(c.db(), key.slot));
+  const auto* holder = shard == nullptr ? nullptr : shard->locks().holder(c.db(), key, true);
+  if (holder == nullptr) return false;
+  const int64_t now_ms = c.server.clock().wall_ms();
+  const int64_t held_ms = (c.server.clock().mono_ns() - holder->since_ns) / kNsPerMs;
+  return object.expire_at_ms() >= now_ms - held_ms;
+}
+
 bool expired_key(const CommandContext& c, const Object& object) {
-  return object.expire_at_ms() != 0 && object.expire_at_ms() <= c.now_ms;
+  return object.expire_at_ms() != 0 && object.expire_at_ms() <= c.now_ms &&
+         !may_be_prolonged(c, object);
 }
 
 using Listed = std::vector<Shard*>;
