@@ -26,6 +26,25 @@ std::string draw_run_id(uint64_t drawn, Random& random) {
   return id.append(hex16(random.next()), 0, 8);
 }
 
+std::string_view own_user(const Options& options) {
+  return options.gateway_user.empty() ? "default" : std::string_view(options.gateway_user);
+}
+
+std::vector<std::string> accepted_by(const AclUser* user, std::vector<std::string> passwords) {
+  std::erase_if(passwords, [user](const auto& each) { return !user || !user->accepts(each); });
+  return passwords;
+}
+
+// A connection that was made without a login knows no features, and would get NOAUTH for ever.
+void close_without_login(BackendContext& context) {
+  const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
+  for (Backend* backend : backends) {
+    if (backend->connected() && !backend->has_features() && backend->unanswered() == 0) {
+      backend->close("it has no login");
+    }
+  }
+}
+
 }  // namespace
 
 Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, GatewayHooks hooks)
@@ -198,24 +217,30 @@ void Gateway::adopt(const SharedState& state, bool catching_up) {
                                       options_.mode == Mode::kGateway ? options_ : ignored);
   for (const OptionSpec* option : changed) front_.apply_setting(option->name);
   if (options_.log.level != level) set_log_level(options_.log.level);
+  std::vector<std::string>& learned = context().learned_passwords;
+  const auto before = accepted_by(front_.access().acl().find(own_user(options_)), learned);
   front_.access().adopt(state, catching_up);
+  const auto after = accepted_by(front_.access().acl().find(own_user(options_)), learned);
+  // A withdrawn password would cost each new connection a failed login. One that was not valid
+  // before may be newer than this state, and if none is left, the change may yet be taken back.
+  for (const std::string& password : before) {
+    if (!after.empty() && std::ranges::count(after, password) == 0) std::erase(learned, password);
+  }
+  if (before.empty() && !after.empty()) post([this] { close_without_login(context()); });
   for (GatewaySession& session : sessions()) session.users_changed();
 }
 
 void Gateway::learn_password(std::string_view user, std::string_view password) {
-  const std::string& own = options_.gateway_user;
-  if (user != (own.empty() ? "default" : own) || !front_.access().shared().key.empty() ||
-      options_.mode != Mode::kGateway || password == context().learned_password) {
+  constexpr size_t kMaxLearned = 8;
+  std::vector<std::string>& learned = context().learned_passwords;
+  if (user != own_user(options_) || !front_.access().shared().key.empty() ||
+      options_.mode != Mode::kGateway || password.empty() ||
+      std::ranges::find(learned, password) != learned.end()) {
     return;
   }
-  context().learned_password = password;
-  // A connection that was made without a login knows no features, and would get NOAUTH for ever.
-  const std::vector<Backend*> backends(context().backends.begin(), context().backends.end());
-  for (Backend* backend : backends) {
-    if (backend->connected() && !backend->has_features() && backend->unanswered() == 0) {
-      backend->close("it has no login");
-    }
-  }
+  if (learned.size() == kMaxLearned) learned.pop_back();
+  learned.emplace(learned.begin(), password);
+  close_without_login(context());
 }
 
 void Gateway::look_for_others() {

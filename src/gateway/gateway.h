@@ -123,7 +123,8 @@ class Gateway {
   int highest_database = 0;             // that a node has let the gateway's own user select
 
   // Without cluster.secret, a gateway is not told the shared key, and its own login ends when that
-  // user's password is changed. So it goes on with a password that a client has shown to be valid.
+  // user's password is changed. So it goes on with the passwords that clients have shown to be
+  // valid. It keeps several, because it cannot know which will outlast a rotation.
   void learn_password(std::string_view user, std::string_view password);
   void retry_later(GatewaySession& session);
   // When a map, the users or a subscription has come, and within 100 ms in any case.

@@ -400,6 +400,47 @@ def test_a_lone_gateway_without_the_secret_follows_a_change_of_the_password():
                     check_equal(c("SET", "k", 2), "OK")
 
 
+def test_a_lone_gateway_without_the_secret_follows_a_rotation_of_two_passwords():
+    with Group(*PATIENT) as group:
+        seeds = "gateway.seeds=" + " ".join(f"127.0.0.1:{port}" for port in group.ports.values())
+        group.primary()
+        with Server("mode=gateway", *PATIENT, seeds) as lone, connect(lone.port) as c:
+            c("ACL", "SETUSER", "default", "resetpass", ">first")
+            for db, (old, new) in enumerate([("first", "second"), ("second", "third")], 1):
+                c("ACL", "SETUSER", "default", f">{new}")
+                with connect(lone.port) as late:
+                    late("AUTH", old)
+                c("ACL", "SETUSER", "default", f"<{old}")
+                c("SELECT", db)  # needs a new connection
+                check_equal(c("SET", "k", 1), "OK")
+
+            c("ACL", "SETUSER", "default", ">brief")
+            c("ACL", "SETUSER", "default", "<brief")
+            c("ACL", "LOG", "RESET")
+            c("SELECT", 3)
+            check_equal([c("SET", "k", 1), c("ACL", "LOG")], ["OK", []], "no failed login")
+
+
+def test_a_lone_gateway_without_the_secret_follows_a_password_that_comes_back():
+    with Group(*PATIENT) as group:
+        seeds = "gateway.seeds=" + " ".join(f"127.0.0.1:{port}" for port in group.ports.values())
+        group.primary()
+        with Server("mode=gateway", *PATIENT, seeds) as first, \
+                Server("mode=gateway", *PATIENT, seeds) as second, \
+                connect(first.port) as setter, connect(second.port) as c:
+            check_equal(setter("SET", "k", 1), "OK")
+            c("ACL", "SETUSER", "default", "resetpass", ">kept")
+            wait_for("the login", lambda: setter.pipeline([["AUTH", "kept"]]) == ["OK"])
+            setter("ACL", "SETUSER", "default", "resetpass", ">mistake")
+            with connect(second.port) as stranger:  # It shows that the change has arrived.
+                wait_for("the change", lambda: stranger.pipeline([["AUTH", "kept"]]) != ["OK"])
+            check("NOAUTH" in c.error("BLPOP", "l", 0.01), "a connection without a login")
+            setter("ACL", "SETUSER", "default", "resetpass", ">kept")
+            with connect(second.port) as late:
+                wait_for("the login", lambda: late.pipeline([["AUTH", "kept"]]) == ["OK"])
+                check_equal(late("BLPOP", "l", 0.01), None)
+
+
 def test_a_node_does_not_save_what_the_shared_state_would_undo():
     with tempfile.TemporaryDirectory() as home:
         users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")

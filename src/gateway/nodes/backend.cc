@@ -72,14 +72,14 @@ void Backend::connect() {
 
 // The users and passwords to try, in order. The key stands in only for the password of a shared
 // user, which the gateway has checked itself. A node that was cut off may not have the key yet.
-std::vector<std::pair<std::string_view, std::string_view>> Backend::logins() const {
+std::vector<Backend::Credentials> Backend::logins() const {
   using Login = BackendOptions::Login;
   const Options& own = context_.options;
   if (options_.login == Login::kNone) return {{}};
   const bool of_client = options_.login == Login::kClient;
   const std::string_view user = of_client ? options_.user : own.gateway_user;
   const std::string_view name = user.empty() ? "default" : user;
-  std::vector<std::pair<std::string_view, std::string_view>> all;
+  std::vector<Credentials> all;
   if (const SharedState* shared = context_.shared; shared != nullptr && !shared->key.empty()) {
     if (options_.login == Login::kItself) {
       all.emplace_back(kGatewayName, shared->key);
@@ -87,8 +87,8 @@ std::vector<std::pair<std::string_view, std::string_view>> Backend::logins() con
       all.emplace_back(name, shared->key);
     }
   }
-  if (!of_client && !context_.learned_password.empty()) {
-    all.emplace_back(name, context_.learned_password);
+  if (!of_client) {
+    for (const std::string& learned : context_.learned_passwords) all.emplace_back(name, learned);
   }
   all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
   if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
@@ -97,9 +97,16 @@ std::vector<std::pair<std::string_view, std::string_view>> Backend::logins() con
   return all;
 }
 
+// Passwords are learned and forgotten between two tries, so a place in the list would not do.
+std::optional<Backend::Credentials> Backend::untried_login() const {
+  for (Credentials& login : logins()) {
+    if (std::ranges::find(tried_, login) == tried_.end()) return std::move(login);
+  }
+  return std::nullopt;
+}
+
 bool Backend::may_try_other_login() const {
-  return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") &&
-         login_ + 1 < logins().size();
+  return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") && untried_login();
 }
 
 void Backend::ask(std::string_view bytes, Done done, bool blocks) {
@@ -257,13 +264,13 @@ void Backend::write_greeting() {
     greetings_.insert(greetings_.begin(), kind);
   };
   greeted_with_.clear();
-  const auto all = logins();
-  const auto [user, password] = all[std::min(login_, all.size() - 1)];
+  const auto& [user, password] = tried_.emplace_back(untried_login().value_or(logins().back()));
   const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
   // HELLO names the connection because, unlike CLIENT SETNAME, it is allowed to every user. Its
   // answer also shows that a node is there, and not just a proxy that took the connection.
   if (logs_in && options_.protocol == 3) {
-    add({"HELLO", "3", "AUTH", user.empty() ? "default" : user, password, "SETNAME", kGatewayName});
+    add({"HELLO", "3", "AUTH", user.empty() ? "default" : std::string_view(user), password,
+         "SETNAME", kGatewayName});
   } else if (options_.protocol == 3) {
     add({"HELLO", "3", "SETNAME", kGatewayName});
   } else {
@@ -289,7 +296,7 @@ void Backend::send_greeting() {
 
 void Backend::greeted() {
   state_ = State::kReady;
-  login_ = 0;
+  tried_.clear();
   since_ns_ = context_.reactor.clock().mono_ns();
   not_before_ns_ = 0;
   suspected_ = false;
@@ -474,8 +481,7 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
 
 void Backend::close(std::string_view reason) {
   if (state_ == State::kClosed) return;
-  login_ = may_try_other_login() ? login_ + 1 : 0;
-  if (login_ > 0) {  // no command was sent yet, so all of them can wait for the next try
+  if (may_try_other_login()) {  // no command was sent yet, so all of them can wait for the next try
     conn_.reset();
     framer_ = {};
     kept_.clear();
@@ -483,6 +489,7 @@ void Backend::close(std::string_view reason) {
     write_wanted_ = false;
     return connect();
   }
+  tried_.clear();
   const bool was_ready = state_ == State::kReady;
   const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty());
   if (!told && (was_ready || !suspected_)) {

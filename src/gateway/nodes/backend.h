@@ -79,10 +79,10 @@ struct BackendContext {
   std::function<void(const std::string& address)> on_trouble;
   // What is queued for a backend is little again, and these clients have waited for that.
   std::function<void(const std::vector<uint64_t>& clients)> on_relief;
-  bool holdfast = false;         // Only such nodes know TAG, WITHIN and GATEWAY.
-  uint64_t queue_limit = 0;      // bytes that may wait for one backend
-  int64_t silence_ns = 0;        // a node that answers nothing for so long is suspected
-  std::string learned_password;  // see Gateway::learn_password()
+  bool holdfast = false;     // Only such nodes know TAG, WITHIN and GATEWAY.
+  uint64_t queue_limit = 0;  // bytes that may wait for one backend
+  int64_t silence_ns = 0;    // a node that answers nothing for so long is suspected
+  std::vector<std::string> learned_passwords;  // newest first; see Gateway::learn_password()
 };
 
 struct BackendOptions {
@@ -194,8 +194,11 @@ class Backend final : public ConnHandler, private ReplySink {
   static constexpr size_t kMaxErrorBytes = 64 * 1024;
   static constexpr size_t kReadsPerTurn = 4;
 
+  using Credentials = std::pair<std::string, std::string>;  // user and password
+
   void connect();
-  std::vector<std::pair<std::string_view, std::string_view>> logins() const;
+  std::vector<Credentials> logins() const;
+  std::optional<Credentials> untried_login() const;
   bool may_try_other_login() const;
   void load_scripts(const NodeCall& call);
   void on_reply(NodeCall& call, std::string_view piece, bool done) override;
@@ -232,7 +235,7 @@ class Backend final : public ConnHandler, private ReplySink {
   std::optional<uint64_t> owner_;         // that the node was last told of
   uint64_t resumed_at_ = 0;               // the position behind the last GATEWAY RESUME
   uint64_t resumed_ = 0;                  // its client
-  size_t login_ = 0;                      // which of logins() this connection tries
+  std::vector<Credentials> tried_;        // The last is this connection's; the others were refused.
   std::string greeted_with_;              // the node's answers to the greeting
   std::unordered_set<uint64_t> scripts_;  // the serials of those that were loaded over it
   std::deque<Done> asked_;                // see ask()
