@@ -88,7 +88,7 @@ def test_the_store_of_a_single_server_founds_a_group():
         nodes.servers[1].stop()
         for node in (1, 2, 3):
             nodes.start_member(node)
-        check_equal(nodes.ask(1, "GET", "k7"), b"7")
+        check_equal(wait_for("it has heard the others", lambda: nodes.ask(1, "GET", "k7")), b"7")
         wait_for("all have it", lambda: nodes.kinds() == {n: "voter" for n in (1, 2, 3)})
         nodes.servers[1].kill()
         primary = wait_for("another primary", lambda: next(
@@ -153,6 +153,7 @@ def test_the_store_of_a_single_server_waits_for_all_founders():
         for node in 3, 1:
             nodes.start_member(node)
             check(serves_nothing(nodes.ports[3]), f"it serves once node {node} has started")
+        check(b"waits until the other members" in nodes.ask(3, "INFO", "health"), "the problem")
         nodes.servers[3].stop()
         for node in 3, 2:
             nodes.start_member(node)

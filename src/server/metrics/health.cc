@@ -59,7 +59,10 @@ class Finder {
     look_at_snapshots(shard);
     if (one_of_several || core.alone()) return;
     const size_t voters = core.membership().voters.size();
-    if (voters == 0) {
+    if (voters == 0 && core.epoch() == 0 && core.last().seq != 0) {
+      add("no-primary",
+          "this node has a single server's data, and waits until the other members have started");
+    } else if (voters == 0) {
       add("no-primary",
           "this node has no data. A new group begins when all its members have been started; in an "
           "existing group, the primary sends a copy. If the other members have no primary, see "

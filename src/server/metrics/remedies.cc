@@ -75,6 +75,8 @@ constexpr Remedy kRemedies[] = {
     {"no-primary", "this node has no data",
      "Start all members of a new group. In an existing group, wait for the primary's copy; if "
      "there is no primary, see docs/RECOVERY.md, \"A majority\"."},
+    {"no-primary", "this node has a single server's data",
+     "Start the other members empty, or start this node as a single server for now."},
     {"no-primary", "the coordinators have no leader",
      "Start the coordinators that are down, or check the network between them. Data is served "
      "meanwhile, but stop no storage node."},
