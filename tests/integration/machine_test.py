@@ -347,6 +347,21 @@ def test_removed_files_stop_only_writes():
         check(b"Start again" not in client("INFO", "health"), "the advice")
 
 
+def test_links_by_tcp_do_not_count_as_clients():
+    with machine(2) as server:
+        sockets = list(pathlib.Path(server.directory).rglob("node-*.sock"))
+        check_equal(len(sockets), 2, "sockets")
+        for path in sockets:
+            path.unlink()
+        clients = [server.client() for _ in range(20)]
+        for client, key in itertools.product(clients, ["{a}s", "{b}s"]):  # one of each process
+            client("XREAD", "BLOCK", 1, "STREAMS", key, "$")  # needs a further link
+        check_equal(len(clients[0]("CLIENT", "LIST").splitlines()), 20, "listed clients")
+        # Every client asks, because INFO renews only the figures of its own process.
+        wait_for("the same in INFO", lambda: check_equal(
+            {info(client)["connected_clients"] for client in clients}, {"20"}) is None)
+
+
 def test_a_standby_does_not_become_a_master():
     with Server() as source, machine(1) as server:
         with server.client() as client:

@@ -20,6 +20,7 @@
 #include "server/metrics/info_text.h"
 #include "server/metrics/server_metrics.h"
 #include "server/server.h"
+#include "server/session.h"
 
 namespace holdfast {
 namespace {
@@ -107,9 +108,10 @@ void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
     rows_[node].served_ns = RealClock().mono_ns();
   }
   const std::string of_node = info_text(server, {"clients", "stats", "cpu"});
-  // The gateway's clients are added, and the gateways' links, on the node's unix socket, left out.
-  const auto links = std::ranges::count_if(server.front().clients().all(), [](const auto& client) {
-    return client.second->conn().peer().is_unix();
+  // The gateway's clients are added, and the gateways' links left out. Those come by TCP if the
+  // node's unix socket is gone, and are then known only once they have said what they are.
+  const auto links = std::ranges::count_if(server.sessions(), [](const Session& session) {
+    return session.conn().peer().is_unix() || session.of_gateway();
   });
   const Clients& plain = gateway.clients();
   const std::map<std::string_view, double> corrections = {
