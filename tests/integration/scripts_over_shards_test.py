@@ -275,10 +275,13 @@ def test_a_key_is_listed_while_a_script_may_prolong_it(connect, c):
         until_ms(c, due_ms + 10)
         lock(late, "{a}gone", "c")
         listings = [c("KEYS", "*"), scanned(c), [c("RANDOMKEY")]]
+        in_trials = [c("EVAL", "return redis.call('keys', '*')", 0),
+                     c("EVAL", "return {redis.call('randomkey')}", 0)]
         c("SET", "go", 1)
         check_equal(late.read(), 0)
         if early.read():  # Otherwise it began too late to find its key.
             check_equal(listings, [[b"{a}kept"]] * 3)
+            check_equal(in_trials, [[b"{a}kept"]] * 2)
 
 
 def test_a_scripts_read_of_a_hash_keeps_no_field_alive(connect, c):

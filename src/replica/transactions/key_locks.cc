@@ -171,6 +171,14 @@ const KeyLocks::Owner* KeyLocks::holder(const SlotRange& slots) const {
   return nullptr;
 }
 
+bool KeyLocks::is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const {
+  const auto queue = queues_.find(RegisteredKeyView{key.hash, db, key.bytes});
+  if (queue == queues_.end()) return false;
+  return std::ranges::any_of(queue->second.holders, [time_ms](const auto& each) {
+    return each.second->runs_at_ms != 0 && each.second->runs_at_ms < time_ms;
+  });
+}
+
 const KeyLocks::Owner* KeyLocks::pledged_by(int64_t time_ns) const {
   for (const Owner* owner : holders()) {
     if (owner->pledged && owner->since_ns <= time_ns) return owner;

@@ -59,7 +59,8 @@ class KeyLocks {
     int64_t since_ns = 0;     // when it got its first keys
     int64_t progress_ns = 0;  // when it pledged; before that, when its home was last heard
     std::vector<Claim> keys = {};
-    uint64_t number = 0;  // given by enqueue()
+    uint64_t number = 0;     // given by enqueue()
+    int64_t runs_at_ms = 0;  // the time for all its commands; 0 until the first
 
     bool overdue(int64_t now_ns) const { return holds && now_ns - since_ns > kOverdueNs; }
     bool stalled(int64_t now_ns) const { return holds && now_ns - progress_ns > kStalledNs; }
@@ -91,6 +92,8 @@ class KeyLocks {
   // --- for everything else ---
   // The oldest owner that keeps a command from reading or writing the key; null if there is none.
   const Owner* holder(DbId db, const KeyRef& key, bool writes) const;
+  // Whether a holder of the key runs at an earlier time than this.
+  bool is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const;
   // The oldest owner that has pledged, of those that had their first keys by then.
   const Owner* pledged_by(int64_t time_ns) const;
   // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.

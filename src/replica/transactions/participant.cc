@@ -158,7 +158,7 @@ void Participant::run(Branch& branch) {
   Tried tried{.round = branch.round, .branch = branch.serial};
   // Requests may join an attempt until its first calls, and none may run at a time before it came.
   if (branch.work.now_ms == 0 && !branch.calls.empty()) {
-    branch.work.now_ms = reactor_.clock().wall_ms();
+    branch.runs_at_ms = branch.work.now_ms = reactor_.clock().wall_ms();
   }
   const size_t before = branch.work.effects.size();
   const std::vector<ShardCall> calls = std::exchange(branch.calls, {});

@@ -32,18 +32,13 @@ namespace {
 constexpr int kRandomTries = 100;
 
 // A transaction over shards runs at the time at which it began, so it may still prolong a key that
-// has come due under its lock. A trial cannot tell its own locks from those of others, and must
-// agree with its own reads, so it goes by its time alone.
+// has come due under its lock. A trial's own locks never count, as it goes by that same time.
 bool may_be_prolonged(const CommandContext& c, const Object& object) {
   const Shards& shards = c.server.shards();
-  if (!may_meet_locks(shards, {.everywhere = true}) || c.origin.is_trial) return false;
+  if (!may_meet_locks(shards, {.everywhere = true})) return false;
   const KeyRef key = shards.key(object.key());
   const Shard* shard = shards.of_slot(owning_slot(c.db(), key.slot));
-  const auto* holder = shard == nullptr ? nullptr : shard->locks().holder(c.db(), key, true);
-  if (holder == nullptr) return false;
-  const int64_t now_ms = c.server.clock().wall_ms();
-  const int64_t held_ms = (c.server.clock().mono_ns() - holder->since_ns) / kNsPerMs;
-  return object.expire_at_ms() >= now_ms - held_ms;
+  return shard != nullptr && shard->locks().is_held_before(c.db(), key, object.expire_at_ms());
 }
 
 bool expired_key(const CommandContext& c, const Object& object) {
