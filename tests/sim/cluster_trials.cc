@@ -126,7 +126,7 @@ void ClusterWorld::move_away(SlotId slot) {
 
 // Begins one change after which another process serves `slot`. The gateway of `spared` stays up.
 // Returns true if the change is planned, so that the slot is served until its successor is ready.
-bool ClusterWorld::change_primary(SlotId slot, const Probe& spared) {
+bool ClusterWorld::change_primary(SlotId slot, const Probe& spared, bool may_stop) {
   const ShardId shard = shard_of(slot);
   ClusterNode& leads = *primary(shard);
   const std::vector<Member> members = members_of(shard);
@@ -134,7 +134,7 @@ bool ClusterWorld::change_primary(SlotId slot, const Probe& spared) {
   const uint64_t how = random_.below(4);
   if (how == 0 && story_.moves) {
     move_away(slot);
-  } else if (how == 1 && may_end) {
+  } else if (how == 1 && may_end && may_stop) {
     stop_in_order(leads);
     return false;
   } else if ((how == 2 || members.size() < 2) && may_end) {
@@ -200,7 +200,9 @@ void ClusterWorld::try_counting() {
     }
     if (round == change_at) {
       reactor_.run_for(up_to(3));
-      change_primary(slot, *client);
+      // In a group of two, a stop is two changes: the successor then loses its majority. A script
+      // that has met both is not sent a third time.
+      change_primary(slot, *client, coordinated() || members_of(0).size() != 2);
       end_ms = now_ms() + 300;
     }
     for (const Way way : ways) {

@@ -225,7 +225,7 @@ class ClusterWorld {
   void order(const Request& request);
   void make_primary(ShardId shard, NodeId node);
   void move_away(SlotId slot);
-  bool change_primary(SlotId slot, const Probe& spared);
+  bool change_primary(SlotId slot, const Probe& spared, bool may_stop = true);
   int select_any(Probe& client);
   void expect_password(const std::string& accepted, const std::string& refused);
   void try_counting();
