@@ -217,35 +217,45 @@ void PeerConn::refill() {
   while (writing_bytes_ < kWriteAheadBytes && frame_next()) continue;
 }
 
-// False when no more can be written now.
-bool PeerConn::write_some(size_t* moved) {
+IoResult PeerConn::write_frames(size_t skip) {
   parts_.clear();
-  size_t skip = written_;
   for (const Frame& frame : writing_) {
     if (parts_.size() + 3 > kMaxParts) break;
-    frame.append_to(parts_, std::exchange(skip, 0));
+    if (skip < frame.size()) frame.append_to(parts_, skip);
+    skip -= std::min(skip, frame.size());
   }
-  const IoResult put = conn_->writev(parts_);
+  return conn_->writev(parts_);
+}
+
+// False when no more can be written now.
+bool PeerConn::write_some(size_t* moved) {
+  const IoResult put = write_frames(written_);
   if (put.kind != IoResult::kDone) {
     // The next read tells why, and what came before the end.
     write_failed_ = put.kind == IoResult::kClosed;
     return false;
   }
   *moved += put.bytes;
-  stats_.bytes_out += put.bytes;
-  writing_bytes_ -= put.bytes;
+  note_written(put.bytes);
+  return true;
+}
+
+void PeerConn::note_written(size_t bytes) {
+  HF_ASSERT(bytes <= writing_bytes_);
+  stats_.bytes_out += bytes;
+  writing_bytes_ -= bytes;
   moved_ns_ = now_ns();
-  written_ += put.bytes;
+  written_ += bytes;
   while (!writing_.empty() && written_ >= writing_.front().size()) {
     written_ -= writing_.front().size();
     writing_.pop_front();
   }
-  return true;
 }
 
 void PeerConn::pump() {
   const std::lock_guard lock(shared_.sending);
   if (!conn_ || write_failed_) return;
+  if (busy_written_ > 0) note_written(std::exchange(busy_written_, 0));
   if (!busy_rest_.empty()) {
     writing_bytes_ += busy_rest_.size();
     writing_.push_back({std::exchange(busy_rest_, {})});
@@ -260,7 +270,13 @@ void PeerConn::pump() {
 
 void PeerConn::say_busy(const Payload& busy) {
   const bool knows = (session_.features & kFeatureBusy) != 0;
-  if (!knows || write_failed_ || !writing_.empty()) return;
+  if (!knows || write_failed_) return;
+  // The reactor reads the queue's size without the lock, so only pump() takes frames off it.
+  while (busy_written_ < writing_bytes_) {
+    const IoResult put = write_frames(written_ + busy_written_);
+    if (put.kind != IoResult::kDone) return;
+    busy_written_ += put.bytes;
+  }
   size_t sent = 0;
   if (busy_rest_.empty()) busy_rest_ = encoder_.next(busy, &sent).flat();
   const iovec part{busy_rest_.data(), busy_rest_.size()};

@@ -111,7 +111,7 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   // False: there is no room. flush() must follow in this turn.
   bool send(Payload payload);
   void flush() { pump(); }
-  // Any thread: writes the message at once, if the other side knows it and nothing is half written.
+  // Any thread: writes what is framed already and then the message, if the other side knows it.
   // It counts in no statistics. REQUIRES: PeerConnShared::sending is held; `busy` is a Busy.
   void say_busy(const Payload& busy);
   size_t queued_bytes() const { return bulk_bytes_ + urgent_bytes_ + writing_bytes_; }
@@ -137,7 +137,9 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   void take_pong(uint64_t token);
   bool frame_next();
   void refill();
+  IoResult write_frames(size_t skip);
   bool write_some(size_t* moved);
+  void note_written(size_t bytes);
   void pump();
   int64_t now_ns() { return reactor_.clock().mono_ns(); }
 
@@ -163,7 +165,8 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   size_t bulk_bytes_ = 0;     // in bulk_, not framed
   size_t writing_bytes_ = 0;  // in writing_, not written
   bool write_failed_ = false;
-  std::string busy_rest_;  // what say_busy() could not write yet
+  size_t busy_written_ = 0;  // what say_busy() has written of writing_, behind written_
+  std::string busy_rest_;    // what say_busy() could not write yet
 
   int64_t last_tick_ns_ = 0;
   int64_t heard_ns_ = 0;  // the last whole frame

@@ -379,17 +379,35 @@ TEST_CASE("peer net: what it says of being busy waits for what is half written")
   CHECK(two.b.changes == "u");
 }
 
+TEST_CASE("peer net: a node that begins to compute amid a large message still says so") {
+  TwoNodes two(1, {.ping_ms = 100, .silence_ms = 300});
+  REQUIRE(two.meet());
+  CHECK(two.a.send(2, prepare(1, 6 << 20)) == SendResult::kQueued);
+  two.a.peers->flush();
+  two.a.reactor.pause_for(1'000'000'000);
+  two.world.net.pause(host(1), 1'000'000'000);
+  for (int i = 0; i < 190; ++i) {
+    two.a.peers->say_busy();
+    two.world.run_for(5);
+  }
+  CHECK(two.b.prepared().empty());
+  CHECK(two.b.peers->link(1)->is_delayed());
+  REQUIRE(two.world.run_until([&] { return two.b.prepared().size() == 1; }));
+  CHECK(two.b.changes == "u");
+}
+
 TEST_CASE("peer net: over real sockets, a busy node's word comes from another thread" *
           doctest::test_suite("slow")) {
   RealWorld world;
   SeededRandom random(1);
-  size_t busy = 0, beats = 0;
+  size_t busy = 0, beats = 0, large = 0;
   std::unique_ptr<PeerNet> nodes[2];
   for (NodeId id : {1u, 2u}) {
     PeerHooks hooks;
     hooks.on_message = [&](const Message& message) {
       busy += std::holds_alternative<Busy>(message.body);
       beats += std::holds_alternative<Heartbeat>(message.body);
+      large += std::holds_alternative<Prepare>(message.body);
     };
     hooks.on_link = [](Member, bool) {};
     nodes[id - 1] = std::make_unique<PeerNet>(world.reactor, world.net, random, identity(id),
@@ -403,10 +421,11 @@ TEST_CASE("peer net: over real sockets, a busy node's word comes from another th
   nodes[0]->set_peer(2, nodes[1]->address());
   nodes[1]->set_peer(1, nodes[0]->address());
   CHECK(world.run_until([&] { return nodes[0]->link(2)->up() && nodes[1]->link(1)->up(); }));
+  CHECK(nodes[0]->send({0, 1, member(1), member(2), prepare(1, 8 << 20)}) == SendResult::kQueued);
   size_t sent = 0;
   CHECK(world.run_until([&] {
     sent += nodes[0]->send({0, 1, member(1), member(2), Heartbeat{1, 1}}) == SendResult::kQueued;
-    return beats > 500 && busy > 500;
+    return beats > 500 && busy > 500 && large == 1;
   }));
   nodes[0]->remove_peer(2);
   stop = true;
