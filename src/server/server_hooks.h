@@ -72,6 +72,7 @@ struct ServerHooks {
   // A storage node: the shard that has the slot by the map, or 0; and see ClusterLinks::send.
   std::function<ShardId(SlotId)> shard_of_slot;
   std::function<bool(NodeId, ShardId, std::string step)> send_step;
+  std::function<bool(NodeId)> is_delayed;                  // see PeerConn::is_delayed()
   std::function<void(Shard&, const Evict&)> ask_to_evict;  // its primary
   // A simulation sees each step before it leaves for that node. True: it has taken the step over.
   std::function<bool(NodeId, const ShardStep&)> takes_step;

@@ -542,6 +542,18 @@ def test_only_a_scripts_own_time_counts_towards_its_limit():
         check_equal([c("EXISTS", "a", "b"), c("EVAL", waits, 2, "a", "b")], [0, 1])
 
 
+def test_a_script_may_compute_for_longer_than_its_branches_bear_silence():
+    """A branch gives up after 5 s. One is at the home's own node, and one at another."""
+    script = ("redis.call('incr', KEYS[1]) local n = redis.call('incr', KEYS[2]) "
+              "local began = os.clock() while os.clock() - began < 5.5 do end "
+              "return n + redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])")
+    patient = "cluster.failure_timeout_ms=60000", "cluster.busy_timeout_ms=120000"
+    with Cluster(*patient, coordinators=1, gateways=1, shards=3, replicas=1) as cluster, \
+            cluster.client("g1", 150) as c:
+        wait_for("transactions", lambda: c("MSET", "a", 0, "b", 0) == "OK")
+        check_equal([c("EVAL", script, 2, "a", "b"), c("MGET", "a", "b")], [5, [b"2", b"2"]])
+
+
 def test_a_command_runs_where_its_largest_value_is(c):
     """The large set is more than a shard may lend."""
     c("SADD", "b", "x" * 1_000_000 + "1", "none")

@@ -98,6 +98,10 @@ void StorageRole::add_hooks(ServerHooks& hooks) {
   hooks.send_step = [this](NodeId to, ShardId shard, std::string step) {
     return agent_.send_step(to, shard, std::move(step));
   };
+  hooks.is_delayed = [this](NodeId node) {
+    const PeerLink* link = agent_.net() == nullptr ? nullptr : agent_.net()->link(node);
+    return link != nullptr && link->is_delayed();
+  };
   hooks.ask_to_evict = [this](Shard& shard, const Evict& evict) {
     agent_.ask_to_evict(shard, evict);
   };

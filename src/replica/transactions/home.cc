@@ -115,8 +115,8 @@ void Home::forget_settled() {
   });
 }
 
-void Home::tick() {
-  for (auto next = attempts_.begin(); next != attempts_.end();) next++->second->tick();
+void Home::tick(const Excused& excused) {
+  for (auto next = attempts_.begin(); next != attempts_.end();) next++->second->tick(excused);
   if (decisions_.empty() || !shard_.accepts_writes()) return;
   for (auto& [attempt, decision] : decisions_) {
     if (decision.seq > shard_.commit_seq() || clock_.mono_ns() - decision.told_ns < kTellNs)
@@ -391,11 +391,13 @@ void Attempt::receive(ShardStep& step) {
 }
 
 // A branch that is busy keeps saying so. Without that or an answer, a step or a node is lost.
-void Attempt::tick() {
+void Attempt::tick(const Excused& excused) {
   if (!home_.shard_.accepts_writes()) return fail(shard_is_silent(id_.home));
-  for (const auto& [shard, branch] : branches_) {
-    if (branch.awaited && (home_.sender_.links().primary(shard) != branch.node ||
-                           home_.gives_up(id_, branch.heard_ns))) {
+  for (auto& [shard, branch] : branches_) {
+    if (!branch.awaited) continue;
+    branch.heard_ns = std::min(branch.heard_ns + excused(branch.node), home_.clock_.mono_ns());
+    if (home_.sender_.links().primary(shard) != branch.node ||
+        home_.gives_up(id_, branch.heard_ns)) {
       return fail(shard_is_silent(shard));
     }
   }

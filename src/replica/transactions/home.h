@@ -44,7 +44,7 @@ class Home {
   void stop();
   // REQUIRES: the shard serves, as for tick().
   void receive(NodeId from, ShardStep& step);
-  void tick();
+  void tick(const Excused& excused);
 
   size_t attempts() const { return attempts_.size(); }
   size_t decisions() const { return decisions_.size(); }
@@ -159,7 +159,7 @@ class Attempt {
   void want_keys_of(const ShardCall& call);
   void begin_anew();
   void receive(ShardStep& step);
-  void tick();
+  void tick(const Excused& excused);
 
   Home& home_;
   const std::function<void()> wake_;

@@ -335,11 +335,13 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Decided& ste
   }
 }
 
-void Participant::tick() {
+void Participant::tick(const Excused& excused) {
   const int64_t now = now_ns();
   for (auto next = branches_.begin(); next != branches_.end();) {
     Branch& branch = next++->second;
-    const bool forsaken = now - branch.progress_ns > kPatienceNs;
+    branch.heard_ns =
+        std::min(std::max(branch.heard_ns, branch.progress_ns) + excused(branch.leader), now);
+    const bool forsaken = now - branch.heard_ns > kPatienceNs;
     if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
       refuse(branch, Tried::kRefused, kShardChanges);
     } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {

@@ -80,7 +80,7 @@ class Participant {
   void stop();
   // REQUIRES: the shard serves, as for what follows.
   void receive(NodeId from, ShardStep& step);
-  void tick();
+  void tick(const Excused& excused);
 
   // The home's own branch needs no pledge, because its effects go into the decision's entry.
   bool has(const AttemptId& attempt, const Serial& branch) const;
@@ -102,7 +102,8 @@ class Participant {
     BranchWork work;
     Seq pledge_seq = 0;
     int64_t asked_ns = 0;
-    bool vetted = true;  // false: an older program pledged it, possibly with refused effects
+    int64_t heard_ns = 0;  // when its home was last heard, plus the silence that is excused
+    bool vetted = true;    // false: an older program pledged it, possibly with refused effects
   };
 
   void take(NodeId from, const AttemptId& attempt, Try& step);

@@ -22,6 +22,9 @@ struct ClusterLinks {
   std::function<bool(NodeId, ShardStep)> send;
 };
 
+// For how many nanoseconds since the last tick a node's silence has meant nothing.
+using Excused = std::function<int64_t(NodeId)>;
+
 class StepSender {
  public:
   // Both outlive the sender.

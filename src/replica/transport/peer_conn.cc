@@ -135,7 +135,13 @@ void PeerConn::take(std::string_view bytes) {
 }
 
 bool PeerConn::is_within_copy() const {
-  return decoder_.is_within(FrameType::kSnapshotChunk) || decoder_.is_within(FrameType::kPulled);
+  return decoder_.is_within(FrameType::kSnapshotChunk) || decoder_.is_within(FrameType::kPulled) ||
+         decoder_.is_within(FrameType::kTransactionStep);
+}
+
+bool PeerConn::is_delayed() const {
+  const bool sends_step = bulk_sent_ > 0 && bulk_.front().type == FrameType::kTransactionStep;
+  return sends_step || reactor_.clock().mono_ns() < delayed_until_ns_;
 }
 
 void PeerConn::note_delay() { delayed_until_ns_ = now_ns() + options_.silence_ms * kNsPerMs; }

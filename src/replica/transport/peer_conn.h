@@ -103,9 +103,9 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   bool hears() const {
     return reactor_.clock().mono_ns() - heard_ns_ < 2 * options_.ping_ms * kNsPerMs;
   }
-  // The other side is at a long task, or a large part of a copy is arriving from it. Meanwhile it
-  // means nothing that other bulk does not arrive.
-  bool is_delayed() const { return reactor_.clock().mono_ns() < delayed_until_ns_; }
+  // The other side is at a long task, a large part of a copy is arriving from it, or a large step
+  // of a transaction is on its way. Meanwhile it means nothing that other bulk does not arrive.
+  bool is_delayed() const;
   // Whether send() takes bulk of that shard and type now.
   bool has_room(ShardId shard, FrameType type) const;
   // False: there is no room. flush() must follow in this turn.

@@ -157,15 +157,19 @@ void CrossShard::after_steps(const Shard& shard) {
 
 // The timer runs only while there is something to look after.
 void CrossShard::tick_later() {
-  constexpr int64_t kTickMs = 20;
+  constexpr int64_t kTickMs = 20, kLateNs = 100 * kNsPerMs;
   if (std::exchange(ticks_, true)) return;
-  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+  reactor_.run_after(kTickMs, lifetime_.guard([this, since_ns = reactor_.clock().mono_ns()] {
     ticks_ = false;
+    // If the tick is late, this node was busy itself, and could neither ask nor listen.
+    const Excused excused = [this, passed_ns = reactor_.clock().mono_ns() - since_ns](NodeId node) {
+      return node_.is_delayed(node) ? passed_ns : std::max<int64_t>(passed_ns - kLateNs, 0);
+    };
     for (Shard* shard : shards_.all()) {
       if (!shard->serves() || shard->failed()) continue;
       Sides& sides = *sides_.at(shard);
-      sides.participant.tick();
-      sides.home.tick();
+      sides.participant.tick(excused);
+      sides.home.tick(excused);
       after_steps(*shard);
       if (!shard->locks().idle() || sides.home.attempts() + sides.home.decisions() > 0) {
         tick_later();
