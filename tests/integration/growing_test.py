@@ -141,6 +141,34 @@ def test_a_group_that_has_begun_refuses_the_store_of_a_single_server():
         wait_for("its copy", lambda: group.shard(node)["commit"] > 0)
 
 
+def test_a_running_server_overwrites_no_group_that_has_begun():
+    def in_group(*command):
+        return any(attempt(nodes, *command, at=node) for node in (2, 3))
+
+    def lengths():
+        return [nodes.ask(node, "CONFIG", "GET", "slowlog-max-len").popitem()[1]
+                for node in (1, 2, 3)]
+
+    with Nodes() as nodes:
+        for node in 1, 2, 3:
+            nodes.start_member(node)
+        wait_for("a group", lambda: all(nodes.ask(n, "SHARD", "INFO")["commit"] for n in (2, 3)))
+        nodes.servers[1].kill()
+        wait_for("a setting", lambda: in_group("SHARE", "CONFIG", "SET", "slowlog-max-len", 11))
+        shutil.rmtree(nodes.directory / "1/data")
+        fill_single_server(nodes.directory / "1", 5)
+        nodes.start(1)
+        wait_for("both members have it", lambda: lengths() == [b"1", b"11", b"11"])
+        nodes.ask(1, "CONFIG", "SET", "cluster.replication", "raft", "cluster.node", 1,
+                  "cluster.members", nodes.members)
+        with Client(nodes.ports[1]) as c:
+            for node in 2, 3:
+                wait_for("a refusal",
+                         lambda n=node: "another group's data" in c.error("SHARD", "ADDMEMBER", n))
+        wait_for("a write", lambda: in_group("SET", "k", "group"))
+        check_equal(lengths(), [b"1", b"11", b"11"])
+
+
 def test_the_store_of_a_single_server_waits_for_all_founders():
     """A member that does not answer may have a group's data, even if most of them are empty."""
     with Nodes() as nodes:
@@ -154,6 +182,8 @@ def test_the_store_of_a_single_server_waits_for_all_founders():
             nodes.start_member(node)
             check(serves_nothing(nodes.ports[3]), f"it serves once node {node} has started")
         check(b"waits until the other members" in nodes.ask(3, "INFO", "health"), "the problem")
+        with Client(nodes.ports[3]) as c:
+            check("restart it" in c.error("CONFIG", "SET", "cluster.replication", "none"), "advice")
         nodes.servers[3].stop()
         for node in 3, 2:
             nodes.start_member(node)

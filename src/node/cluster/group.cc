@@ -101,7 +101,8 @@ Status Group::start(Shard& shard) {
   if (brings_data() && !is_founder(own.node)) {
     return Status::invalid(
         "cluster.node: a group can begin with the data of a single server only on one of its "
-        "first nodes; use a lower number, or raise cluster.first_nodes on all members");
+        "first nodes; use a lower number, or raise cluster.first_nodes on all members, and start "
+        "the others empty");
   }
   follow_ranks();
   if (brings_data()) {
@@ -176,6 +177,8 @@ void Group::on_message(const Message& message) {
   const bool unformed = std::holds_alternative<Unformed>(message.body);
   // Another group's log or users would replace this store's. A rank is told only once.
   if (brings_data() && !unformed && !std::holds_alternative<RankIs>(message.body)) return;
+  const auto* shared = std::get_if<SharedIs>(&message.body);
+  if (shared != nullptr && shared->state.size() != 0 && may_be_stranger(message.from)) return;
   if (on_notice(message)) return;
   if (unformed) {
     unformed_[message.from.node] = {message.from.store, message.epoch == 0};
@@ -188,6 +191,14 @@ void Group::on_message(const Message& message) {
   } else {
     shard_->replica()->receive(message);
   }
+}
+
+// A store that is no member may have another group's users. Coordinators get theirs from storage
+// nodes.
+bool Group::may_be_stranger(const Member& store) const {
+  const Membership& members = shard_->replica()->core().membership();
+  return options_.mode != Mode::kCoordinator && !members.voters.empty() &&
+         !has_store(members.voters, store) && !has_store(members.learners, store);
 }
 
 bool Group::is_founder(NodeId node) const {
@@ -446,7 +457,10 @@ ClusterMap Group::map() const {
 }
 
 GroupPeer Group::peer(NodeId node) const {
-  return peers_ == nullptr ? GroupPeer{} : group_peer(*peers_, node);
+  if (peers_ == nullptr) return {};
+  GroupPeer found = group_peer(*peers_, node);
+  found.offers_itself = unformed_.contains(node);
+  return found;
 }
 
 GroupPeer group_peer(const PeerNet& peers, NodeId node) {

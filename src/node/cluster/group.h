@@ -76,6 +76,7 @@ class Group final : public Peering {
  private:
   Status listen(Shard& shard, const GroupMember& own);
   void on_message(const Message& message);
+  bool may_be_stranger(const Member& store) const;
   bool is_new() const;
   bool says_new(NodeId node) const;
   bool all_others_are_new() const;

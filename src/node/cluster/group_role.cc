@@ -130,6 +130,8 @@ Status GroupRole::change_group(const Options& to) {
     Status fits = check_role(to);
     if (fits.ok()) fits = group_.may_become(to, only_shard());
     if (!fits.ok()) return fits;
+  } else if (group_.brings_data()) {
+    return Status::invalid("this node waits for its group: restart it as a single server");
   } else if (!was_single && only_shard().replica()->core().has_others()) {
     return Status::invalid(
         "other members have copies: SHARD REMOVEMEMBER takes them out of the group first");
