@@ -194,9 +194,11 @@ std::string Index::read_fields(const Object& object) {
   return fault;
 }
 
+// Nothing counts what these buffers keep, and there may be a thousand indexes.
 void Index::drop_large_values() {
+  constexpr size_t kKeptRowBytes = 4 << 10;
   for (FieldValues& values : values_) {
-    if (values.bytes > kKeptBytes) values = {};
+    if (values.bytes * values_.size() > kKeptRowBytes) values = {};
   }
 }
 
@@ -324,7 +326,7 @@ bool Index::work() {
   step_bytes_ = 0;
   if (emptied_.any()) {
     recheck_some();
-  } else if (scan_ && !headroom_.is_spent()) {
+  } else if (scan_ && !lacks_memory()) {
     scan_some();
   } else if (!to_sweep_.empty()) {
     sweep_some();

@@ -47,6 +47,7 @@ struct ColdReader {
 // because one small write may add to a thousand indexes, and a build needs no write at all.
 struct Headroom {
   uint64_t bytes = UINT64_MAX;
+  bool stops_builds = false;  // Indexes that are complete still take in their changes.
 
   bool is_spent() const { return bytes == 0; }
   void take(uint64_t taken) { bytes -= std::min(bytes, taken); }
@@ -106,8 +107,9 @@ class Index {
   // REQUIRES: the key has a living row.
   const Object& value_of(std::string_view key);
   bool complete() const { return !is_behind() && !builds() && needed_ == 0; }
-  bool lacks_memory() const { return scan_ && headroom_.is_spent(); }  // to become complete
-  double built() const;                                                // from 0 to 1
+  // The index needs more memory to become complete.
+  bool lacks_memory() const { return scan_ && (headroom_.is_spent() || headroom_.stops_builds); }
+  double built() const;  // from 0 to 1
 
   // Up to `most` rows from that place on, which is moved behind them. Nothing at the present end.
   std::optional<Window> next_window(RowPlace* place, size_t most) const;

@@ -42,6 +42,7 @@ class Indexes final : private KeyWatcher {
   bool catch_up(const std::function<bool()>& has_time);
   // Takes one short step of work that can wait. False: there is none to take now.
   bool work();
+  void free_dropped() { dropped_.clear(); }  // at once, and not in the steps of work()
   size_t memory() const;
   // How far a pass of compaction (slabs.h) has come.
   struct Compacted {

@@ -87,6 +87,8 @@ class MemoryLimit {
   bool makes_room() const { return over_ && frees_; }
   // The memory that all search indexes may have together. Nothing: there is no limit.
   std::optional<uint64_t> most_for_indexes() const;
+  // Whether indexes that have so much memory together must wait with their builds.
+  bool stops_builds(uint64_t index_bytes) const;
 
   // A command needs that value, whether it is going to run, to wait or to be refused.
   void want(const Object& object);

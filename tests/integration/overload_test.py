@@ -55,6 +55,10 @@ def test_a_burst_of_large_writes_deposes_nobody():
         check_same_data(group)
 
 
+def check_peak(server, client):
+    check(peak_mb(server) * MB < int(info(client)["maxmemory_rss"]), f"{peak_mb(server)} MB")
+
+
 @pytest.mark.parametrize("long_part", ["text", "name"])
 def test_many_indexes_of_one_key_stay_within_the_bound(long_part):
     """Without a bound of their own, they would take more than 300 MB."""
@@ -69,7 +73,7 @@ def test_many_indexes_of_one_key_stay_within_the_bound(long_part):
     def check_bound(server, client):
         wait_for("each index to find the key, or to refuse", lambda: {"OOM"} == {
             str(reply)[:3] for reply in search(client) if reply != [1]}, 60)
-        check(peak_mb(server) * MB < int(info(client)["maxmemory_rss"]), f"{peak_mb(server)} MB")
+        check_peak(server, client)
 
     with Server("memory.limit=32mb") as server:
         with server.client() as client:
@@ -83,6 +87,41 @@ def test_many_indexes_of_one_key_stay_within_the_bound(long_part):
             client.pipeline([("FT.DROPINDEX", name) for name in names[3:]])
             names = names[:3]
             wait_for("the other indexes", lambda: search(client) == [[1]] * 3)
+
+
+def test_indexes_keep_no_copies_of_the_last_key():
+    fields = [word for i in range(20) for word in ("t", "AS", f"t{i}", "TEXT", "NOINDEX")]
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        c.pipeline([("FT.CREATE", name, "SCHEMA", *fields) for name in range(300)])
+        c("HSET", "k", "t", "x" * 60_000)
+        for name in range(300):
+            check_equal(c("FT.SEARCH", name, "*", "LIMIT", 0, 0), [1])
+        check_peak(server, c)
+
+
+def test_a_transaction_frees_the_indexes_that_it_drops():
+    fields = [word for i in range(8) for word in ("t", "AS", f"t{i}", "TAG")]
+    life = [("FT.CREATE", "i", "SCHEMA", *fields), ("FT.SEARCH", "i", "*", "LIMIT", 0, 0),
+            ("FT.DROPINDEX", "i"), ("FT.INFO", "i")]
+    with Server("memory.limit=32mb") as server, server.client(timeout=120) as c:
+        c.pipeline([("HSET", key, "t", f"{key}" + "x" * 30_000) for key in range(40)])
+        check_equal(c.pipeline([("MULTI",), *life * 15, ("EXEC",)])[-1][1::4], [[40]] * 15)
+        check_peak(server, c)
+
+
+def test_the_build_of_an_index_waits_while_memory_is_freed():
+    fill = """for k = ARGV[1], ARGV[1] + 999 do
+      local words = {}
+      for i = 1, 40 do words[i] = 'w' .. k .. 'x' .. i end
+      redis.call('hset', k, 't', table.concat(words, ' '), 'pad', string.rep('y', 1500))
+    end"""
+    with Server("memory.limit=128mb") as server, server.client(timeout=120) as c:
+        for first in range(0, 45_000, 1000):
+            c("EVAL", fill, 0, first)
+        c("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        for command in ("FT.SEARCH", "i", "*"), ("SET", "k", "v"):
+            wait_for("a refusal", lambda words=command: c.error(*words).startswith("OOM"), 120)
+        check_peak(server, c)
 
 
 @pytest.mark.parametrize("kind", [GroupDoors, ClusterDoors])

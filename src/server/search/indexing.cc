@@ -53,8 +53,9 @@ size_t Indexing::memory() const {
 void Indexing::renew_headroom() {
   headroom_ = {};
   if (const std::optional<uint64_t> most = limit_.most_for_indexes()) {
-    headroom_.bytes = *most;
-    headroom_.take(memory());
+    const size_t used = memory();
+    headroom_ = {*most, limit_.stops_builds(used)};
+    headroom_.take(used);
   }
 }
 

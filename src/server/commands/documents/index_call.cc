@@ -153,6 +153,8 @@ bool IndexCall::catch_up() {
 
 bool IndexCall::complete(search::Index& index) {
   if (!catch_up(index)) return false;
+  // No turn ends within a transaction, so the indexes that it builds and drops would pile up.
+  if (!may_pause() && !index.complete()) c_.server.indexing().of(shard_of(index)).free_dropped();
   while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {
     index.read_awaited(!may_pause());
     if (index.complete()) break;
