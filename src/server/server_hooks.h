@@ -30,7 +30,7 @@ struct GroupPeer {
   bool knows_feeds = false;                                                 // its version does
   bool knows_newest_format = false;
   bool has_newest_format = false;
-  bool offers_itself = false;  // Its store has said that it is new, or was a member here before.
+  bool may_join = false;  // Its store has said that it is new, or was a member here before.
 };
 
 class ClusterAdmin;

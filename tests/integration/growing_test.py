@@ -145,6 +145,10 @@ def test_a_running_server_overwrites_no_group_that_has_begun():
     def in_group(*command):
         return any(attempt(nodes, *command, at=node) for node in (2, 3))
 
+    def refuses(primary, node):
+        with Client(nodes.ports[primary]) as c:
+            return "another group's data" in c.error("SHARD", "ADDMEMBER", node)
+
     def lengths():
         return [nodes.ask(node, "CONFIG", "GET", "slowlog-max-len").popitem()[1]
                 for node in (1, 2, 3)]
@@ -161,12 +165,19 @@ def test_a_running_server_overwrites_no_group_that_has_begun():
         wait_for("both members have it", lambda: lengths() == [b"1", b"11", b"11"])
         nodes.ask(1, "CONFIG", "SET", "cluster.replication", "raft", "cluster.node", 1,
                   "cluster.members", nodes.members)
-        with Client(nodes.ports[1]) as c:
-            for node in 2, 3:
-                wait_for("a refusal",
-                         lambda n=node: "another group's data" in c.error("SHARD", "ADDMEMBER", n))
+        wait_for("refusals", lambda: refuses(1, 2) and refuses(1, 3))
         wait_for("a write", lambda: in_group("SET", "k", "group"))
         check_equal(lengths(), [b"1", b"11", b"11"])
+
+        # The group's last copy is safe even when the server has got a member of its own.
+        for node in 2, 3:
+            nodes.servers[node].kill()
+        shutil.rmtree(nodes.directory / "3/data")
+        for node in 2, 3:
+            nodes.start_member(node)
+        wait_for("node 3 can be added", lambda: attempt(nodes, "SHARD", "ADDMEMBER", 3))
+        wait_for("node 3 votes", lambda: nodes.kinds().get(3) == "voter")
+        wait_for("a refusal", lambda: refuses(1, 2) or refuses(3, 2))
 
 
 def test_the_store_of_a_single_server_waits_for_all_founders():

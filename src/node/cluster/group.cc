@@ -305,6 +305,8 @@ void Group::look_later() {
     if (others_.members) follow(others_.members());
     const ReplicaCore& core = shard_->replica()->core();
     const Membership members = core.membership();
+    known_stores_.insert(members.voters.begin(), members.voters.end());
+    known_stores_.insert(members.learners.begin(), members.learners.end());
     // A voter is no longer new: if it is removed later, it must not be taken in again for that.
     std::erase_if(unformed_, [&](const auto& said) {
       return has_store(members.voters, {said.first, said.second.store});
@@ -459,7 +461,7 @@ ClusterMap Group::map() const {
 GroupPeer Group::peer(NodeId node) const {
   if (peers_ == nullptr) return {};
   GroupPeer found = group_peer(*peers_, node);
-  found.offers_itself = unformed_.contains(node);
+  found.may_join = unformed_.contains(node) || known_stores_.contains(found.member);
   return found;
 }
 

@@ -25,6 +25,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "base/lifetime.h"
@@ -111,6 +112,7 @@ class Group final : public Peering {
   std::map<NodeId, Unbound> unformed_;  // who said so
   bool takes_in_ = false;               // who is unformed
   std::map<NodeId, int> silent_looks_;  // for how long each was heard, but did not say so
+  std::set<Member> known_stores_;       // that have been members while this process ran
   // As the others know this member since it listens for them, whatever the options say later.
   struct Known {
     uint64_t cluster = 0;

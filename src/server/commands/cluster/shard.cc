@@ -188,8 +188,7 @@ void add_member(CommandContext& c) {
     }
   }
   if (!link.up) return c.fail(name + " is not connected");
-  // A server that was alone may stand in the place of a member of a group that has begun.
-  if (to.voters.size() == 1 && !link.offers_itself) {
+  if (!link.may_join) {
     return c.fail(name + " may have another group's data: start it empty, and try again");
   }
   to.learners.push_back(link.member);
