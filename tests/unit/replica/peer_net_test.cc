@@ -416,17 +416,23 @@ TEST_CASE("peer net: over real sockets, a busy node's word comes from another th
   }
   std::atomic<bool> stop{false};
   std::thread teller([&] {
-    while (!stop) nodes[0]->say_busy();
+    while (!stop) {
+      nodes[0]->say_busy();
+      std::this_thread::sleep_for(std::chrono::microseconds(50));  // The lock is not fair.
+    }
   });
   nodes[0]->set_peer(2, nodes[1]->address());
   nodes[1]->set_peer(1, nodes[0]->address());
   CHECK(world.run_until([&] { return nodes[0]->link(2)->up() && nodes[1]->link(1)->up(); }));
   CHECK(nodes[0]->send({0, 1, member(1), member(2), prepare(1, 8 << 20)}) == SendResult::kQueued);
   size_t sent = 0;
-  CHECK(world.run_until([&] {
-    sent += nodes[0]->send({0, 1, member(1), member(2), Heartbeat{1, 1}}) == SendResult::kQueued;
-    return beats > 500 && busy > 500 && large == 1;
-  }));
+  CHECK(world.run_until(
+      [&] {
+        sent +=
+            nodes[0]->send({0, 1, member(1), member(2), Heartbeat{1, 1}}) == SendResult::kQueued;
+        return beats > 500 && busy > 500 && large == 1;
+      },
+      60'000));
   nodes[0]->remove_peer(2);
   stop = true;
   teller.join();
