@@ -124,6 +124,26 @@ def test_the_build_of_an_index_waits_while_memory_is_freed():
         check_peak(server, c)
 
 
+def test_a_search_waits_for_a_build_whose_own_reads_fill_memory():
+    def count(name):
+        reply = c.pipeline([("FT.SEARCH", name, "*", "LIMIT", 0, 0)])[0]
+        return None if "still being built" in str(reply) or "Timeout" in str(reply) else reply
+
+    with Server("memory.limit=64mb") as server:
+        with server.client(timeout=120) as c:
+            c("FT.CREATE", "old", "PREFIX", 1, "a", "SCHEMA", "t", "TAG")
+            for key in range(100):
+                c("HSET", f"a{key}", "t", f"{key}" + "x" * 200_000)
+            for key in range(250):
+                c("HSET", f"b{key}", "t", "hi", "pad", "y" * 600_000)
+        server.stop()
+        server.start()
+        with server.client(timeout=120) as c:
+            check_equal(wait_for("an answer", lambda: count("old"), 120), [100])
+            c("FT.CREATE", "new", "PREFIX", 1, "b", "SCHEMA", "t", "TEXT")
+            check_equal(wait_for("an answer", lambda: count("new"), 120), [250])
+
+
 @pytest.mark.parametrize("kind", [GroupDoors, ClusterDoors])
 def test_an_index_without_room_refuses_through_failovers_and_recovers(kind):
     """The whole index would take about 250 MB at each node."""

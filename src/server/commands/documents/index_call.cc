@@ -17,6 +17,11 @@ namespace {
 constexpr int64_t kIndexSliceNs = 500'000;
 constexpr size_t kExpiredInStep = 128, kHiddenBytesInStep = 256 << 10;
 
+// While writers wait for memory to be freed, so does a build.
+bool lacks_memory_for_good(const CommandContext& c, const search::Index& index) {
+  return index.lacks_memory() && !c.server.memory().holds_up_writes();
+}
+
 }  // namespace
 
 std::optional<Within> begin_on_indexes(CommandContext& c, bool directly) {
@@ -47,7 +52,7 @@ bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t 
 void reply_timeout(CommandContext& c, const IndexCall& call) {
   double built = 1;
   for (const search::Source& source : call.sources()) {
-    if (source.index->lacks_memory())
+    if (lacks_memory_for_good(c, *source.index))
       return c.fail("OOM memory.limit has no room for the index; raise it, or drop an index");
     built = std::min(built, source.index->built());
   }
@@ -159,7 +164,7 @@ bool IndexCall::complete(search::Index& index) {
     index.read_awaited(!may_pause());
     if (index.complete()) break;
     if (index.lacks_memory()) c_.server.indexing().renew_headroom();
-    if (index.lacks_memory()) throw TimedOut();
+    if (lacks_memory_for_good(c_, index)) throw TimedOut();
     if (!index.work()) {
       if (!may_pause()) throw TimedOut();  // Only a later turn could let the index go on.
       check_time();
