@@ -19,6 +19,7 @@ constexpr uint64_t kLeastUnused = 2 << 20;
 constexpr uint64_t kUnusedShareOfLimit = 32;
 constexpr uint64_t kUnusedShareOfData = 8;
 constexpr uint64_t kGrowthShare = 24;  // of the limit: what the slabs may gain during a pass
+constexpr uint64_t kExcessShare = 8;   // of the limit: by how much data and unused room may pass it
 
 uint64_t unused_in(const slabs::Usage& usage) { return usage.active - usage.blocks; }
 
@@ -88,8 +89,13 @@ void Compaction::keep_pace() {
   const double progress = double(seen_bytes_) / double(std::max<uint64_t>(at_start_.blocks, 1));
   const double growth = double(limit) / kGrowthShare * (kAtOnce + (1 - kAtOnce) * progress);
   const bool was_behind = behind_;
-  behind_ = running_ && limit > 0 && used_ + unused_in(now) > limit &&
-            double(now.active) > double(at_start_.active) + growth;
+  const uint64_t held = used_ + unused_in(now);
+  const bool slabs_grow = held > limit && double(now.active) > double(at_start_.active) + growth;
+  // What grows outside of the slabs, as an index does, displaces values and leaves their room
+  // unused.
+  const bool gaps_grow = held > limit + limit / kExcessShare &&
+                         double(unused_in(now)) > double(unused_in(at_start_)) + growth;
+  behind_ = running_ && limit > 0 && (slabs_grow || gaps_grow);
   if (behind_ != was_behind) host_.behind(behind_);
 }
 

@@ -324,9 +324,9 @@ std::optional<uint64_t> MemoryLimit::most_for_indexes() const {
   return index_slack(limit) + (far_over_ && out_of_memory() ? 0 : limit);
 }
 
-// It takes two checkpoints to find that nothing more can be freed, and a build is faster than that.
+// A build would outrun both compaction and the checkpoints that show that nothing can be freed.
 bool MemoryLimit::stops_builds(uint64_t index_bytes) const {
-  return far_over_ && index_bytes > index_slack(options_.memory_limit);
+  return (far_over_ || slabs_behind_) && index_bytes > index_slack(options_.memory_limit);
 }
 
 void MemoryLimit::relieve() {
