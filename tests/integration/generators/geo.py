@@ -1,4 +1,5 @@
-"""Geo commands."""
+"""Geo commands. Redis does not define which of two members at one place COUNT keeps, so such
+members are in a key of their own, which is searched without COUNT."""
 import re
 
 from fixtures.reference import redis_since
@@ -6,7 +7,11 @@ from fixtures.reference import redis_since
 UNORDERED = set()
 KEYS = ["g0", "g1", "g2"]
 SETUP = [["SET", "s0", "no sorted set"],
-         ["ZADD", "odd", "-1", "a", "1e18", "b", "0", "c", "inf", "d", "4503599627370496", "e"]]
+         ["ZADD", "odd", "-1", "a", "1e18", "b", "0", "c", "inf", "d", "4503599627370496", "e"],
+         ["ZADD", "twins", "44.5", "a", "44.25", "b", "44.25", "c", "160.125", "d"],
+         ["GEOADD", "twins", *(x for i in range(10) for x in (str(12 + i % 3), "37", f"p{i}"))]]
+EDGES = [["180", "85.05112878"], ["-180", "-85.05112878"], ["0", "0"], ["200", "100"], ["x", "1"],
+         ["1", "86"], ["nan", "1"], ["1e3", "inf"], ["179.999", "0"], ["-179.999", "1"]]
 UNITS = ["m", "km", "ft", "mi", "KM", "M"]
 
 
@@ -20,13 +25,15 @@ def member(rng):
 
 def point(rng):
     if rng.random() < 0.05:
-        return rng.choice([["180", "85.05112878"], ["-180", "-85.05112878"], ["0", "0"],
-                           ["200", "100"], ["x", "1"],
-                           ["1", "86"], ["nan", "1"], ["1e3", "inf"], ["179.999", "0"],
-                           ["-179.999", "1"]])
+        return rng.choice(EDGES)
     if rng.random() < 0.7:
         return ["%.6f" % rng.uniform(10, 16), "%.6f" % rng.uniform(36, 39)]
     return ["%.6f" % rng.uniform(-180, 180), "%.6f" % rng.uniform(-85, 85)]
+
+
+def point_and_member(rng):
+    place = point(rng)
+    return place + [f"p{EDGES.index(place)}" if place in EDGES else member(rng)]
 
 
 def unit(rng):
@@ -77,7 +84,7 @@ WITH = ["WITHDIST", "WITHHASH", "WITHCOORD"]
 def stores(rng):
     if rng.random() < 0.8:
         return []
-    return [rng.choice(["STORE", "STOREDIST"]), rng.choice(["d0", "g2"])]
+    return rng.choice([["STORE", "d0"], ["STORE", "g2"], ["STOREDIST", "d0"]])
 
 
 def geosearch(rng):
@@ -89,13 +96,15 @@ def geosearch(rng):
 CHOICES = [
     (20, lambda r: ["GEOADD", r.choice(KEYS)]
      + r.choice([[], [], [], ["NX"], ["XX"], ["CH"], ["NX", "XX"], ["xx", "CH"]])
-     + [x for _ in range(r.choice([1, 1, 3, 10])) for x in point(r) + [member(r)]]),
+     + [x for _ in range(r.choice([1, 1, 3, 10])) for x in point_and_member(r)]),
     (6, lambda r: ["GEODIST", key(r), member(r),
                    member(r)] + r.choice([[], [unit(r)], ["km", "x"] if r.random() < .1 else []])),
     (5, lambda r: ["GEOHASH", key(r)] + [member(r) for _ in range(r.choice([0, 1, 3]))]),
     (5, lambda r: ["GEOPOS", key(r)] + [member(r) for _ in range(r.choice([0, 1, 3]))]),
     (30, geosearch),
-    (4, lambda r: ["GEOSEARCHSTORE", r.choice(["d0", "g2"]), key(r)] + center(r) + shape(r)
+    (2, lambda r: ["GEOSEARCH", "twins"] + center(r) + shape(r) + [r.choice(["ASC", "DESC"])]),
+    (2, lambda r: ["GEOSEARCHSTORE", "g2", key(r)] + center(r) + shape(r) + options(r, [])),
+    (2, lambda r: ["GEOSEARCHSTORE", "d0", key(r)] + center(r) + shape(r)
      + options(r, ["STOREDIST"] if r.random() < .9 else WITH)),
     (10, lambda r: ["GEORADIUS", key(r)] + point(r) + [size(r),
                                                        unit(r)] + options(r, WITH) + stores(r)),
@@ -129,10 +138,9 @@ def with_17_decimals(reply):
 
 
 def SKIP(command, wanted, got):
-    """Redis 7.0 shows scores that are distances with seventeen digits; with COUNT members of equal
-    distance come in any order (docs/COMPATIBILITY.md)."""
+    """With COUNT, members of equal distance come in any order (docs/COMPATIBILITY.md)."""
     if redis_since(8, 0):
         wanted, got = with_17_decimals(wanted), with_17_decimals(got)
     if "COUNT" in command:
         return sorted(wanted.split(b"\r\n")) == sorted(got.split(b"\r\n"))
-    return wanted == got or (command[0] == "ZRANGE" and "WITHSCORES" in command)
+    return wanted == got
