@@ -23,7 +23,7 @@ ROWS = ["PING", "SET str:# @", "GET str:#", "MGET str:#*10", "INCR num:#", "EXPI
         "HSET hash:# f%+@*5", "HGETALL hash:#", "LPUSH list @; RPOP list", "SADD set m#",
         "ZADD zset # m#", "ZRANGE zset 0 9 WITHSCORES", "MULTI; INCR num:#; EXEC",
         "EVAL return~redis.call('GET',KEYS[1]) 1 str:#"]
-REQUESTS, KEYS, RUNS, TOLERANCE = 8000, 1000, 5, 0.03
+REQUESTS, KEYS, RUNS, TOLERANCE = 8000, 1000, 3, 0.03
 
 
 def toolchain() -> str:
@@ -32,8 +32,9 @@ def toolchain() -> str:
 
 
 def count(server: Rival, row: str) -> int:
+    """With several clients, turns would end by the clock, and more often on a busy machine."""
     for _ in range(2):  # The first round makes the keys.
-        benchmark(server, ["-c", "8", "-P", "32", "--", *words_of(row)], REQUESTS, KEYS)
+        benchmark(server, ["-c", "1", "-P", "32", "--", *words_of(row)], REQUESTS, KEYS)
         instructions = since_last_count(server)
     return instructions // REQUESTS
 

@@ -25,13 +25,15 @@ CASES: list[Case] = [
 ]
 # Polling takes more instructions the longer a run lasts.
 STEADY = ["reactor.poll_us=0", "threads.network=0"]
+# So does the server's periodic work, which is therefore not counted.
+COUNTED = ["--toggle-collect=holdfast::Server::every_100ms()", "--collect-atstart=yes"]
 
 
 def start(directory: pathlib.Path, program: pathlib.Path, name: str, config: str,
           sets: list[str], counted: bool = True) -> Rival:
     port = free_port()
     valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={directory}/{name}.counts",
-                "--fair-sched=yes"] if counted else []
+                "--fair-sched=yes", *COUNTED] if counted else []
     sets = [f"resp.port={port}", *STEADY, *(s.format(port=port, name=name) for s in sets)]
     return Rival(name, [*valgrind, str(program), str(ROOT / "conf" / config),
                         *(x for s in sets for x in ("--set", s))], port, directory)
