@@ -324,9 +324,13 @@ std::optional<uint64_t> MemoryLimit::most_for_indexes() const {
   return index_slack(limit) + (far_over_ && out_of_memory() ? 0 : limit);
 }
 
-// A build would outrun both compaction and the checkpoints that show that nothing can be freed.
+// A build must not take the room that is being made for waiting writers. Nor may it outrun the
+// checkpoints that show that nothing can be freed.
 bool MemoryLimit::stops_builds(uint64_t index_bytes) const {
-  return (far_over_ || slabs_behind_) && index_bytes > index_slack(options_.memory_limit);
+  constexpr uint64_t kHarmlessBytes = 1 << 20;
+  const bool writers_wait = slabs_behind_ || work_behind_ || (makes_room() && can_be_freed());
+  if (writers_wait) return index_bytes > kHarmlessBytes;
+  return far_over_ && index_bytes > index_slack(options_.memory_limit);
 }
 
 void MemoryLimit::relieve() {

@@ -109,15 +109,40 @@ def test_a_transaction_frees_the_indexes_that_it_drops():
         check_peak(server, c)
 
 
-def test_the_build_of_an_index_waits_while_memory_is_freed():
+def fill_with_rare_words(client, keys, padding):
     fill = """for k = ARGV[1], ARGV[1] + 999 do
       local words = {}
       for i = 1, 40 do words[i] = 'w' .. k .. 'x' .. i end
-      redis.call('hset', k, 't', table.concat(words, ' '), 'pad', string.rep('y', 1500))
+      redis.call('hset', k, 't', table.concat(words, ' '), 'pad', string.rep('y', ARGV[2]))
     end"""
+    for first in range(0, keys, 1000):
+        client("EVAL", fill, 0, first, padding)
+
+
+def test_a_write_to_a_full_cache_does_not_wait_for_the_build_of_an_index():
+    """The wait is measured by the keys that are evicted meanwhile. The whole build evicts most."""
+    def evicted_during_a_write():
+        replies = c.pipeline([("INFO", "stats"), ("SET", "k", "v"), ("INFO", "stats")])
+        before, after = (int(re.search(rb"evicted_keys:(\d+)", text)[1]) for text in replies[::2])
+        return after - before
+
+    cache = "memory.limit=80mb", "memory.policy=allkeys-lru", "engine.wal_bytes=256mb"
+    with Server(*cache) as server:
+        with server.client(timeout=120) as c, server.client(timeout=120) as searcher:
+            for prefix in range(60):
+                c("DEBUG", "POPULATE", 10_000, f"s{prefix}", 100)
+            fill_with_rare_words(c, 10_000, 0)
+            c("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            searcher.send("FT.SEARCH", "i", "*")
+            waits = []
+            while not select.select([searcher.socket], [], [], 0.005)[0]:
+                waits.append(evicted_during_a_write())
+            check(0 < max(waits) < 120_000, f"a SET waited for {max(waits)} evictions")
+
+
+def test_the_build_of_an_index_waits_while_memory_is_freed():
     with Server("memory.limit=128mb") as server, server.client(timeout=120) as c:
-        for first in range(0, 45_000, 1000):
-            c("EVAL", fill, 0, first)
+        fill_with_rare_words(c, 45_000, 1500)
         c("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
         for command in ("FT.SEARCH", "i", "*"), ("SET", "k", "v"):
             wait_for("a refusal", lambda words=command: c.error(*words).startswith("OOM"), 120)
