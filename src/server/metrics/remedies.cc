@@ -58,7 +58,7 @@ constexpr Remedy kRemedies[] = {
      "Keep the other members running until this one has loaded its copy again."},
     {"memory", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
-     "redis-cli --bigkeys finds. For a list or stream in a store of an earlier release, set "
+     "redis-cli --bigkeys finds. For a list or stream that the store keeps whole, set "
      "engine.upgrade_format."},
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
