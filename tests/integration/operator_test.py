@@ -396,6 +396,9 @@ def test_what_a_cluster_waits_for_is_told():
 
 def test_status_tells_of_who_is_missing():
     with Cluster(storage=4, gateways=1) as cluster:
+        # A question about a node or shard that is not known yet would count as an error below.
+        wait_for("all nodes and a shard", lambda: len(cluster.admin("NODE", "LIST")) == 4
+                 and cluster.admin("VIEW", "LIST")["views"])
         cluster.healthy()
         wait_for("all is well", lambda: status(cluster, "c1")[0] == 0)
         for name in cluster.servers:
