@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/net/keepalive.h"
 
 namespace holdfast {
 namespace {
@@ -24,15 +25,6 @@ namespace {
 void set_option(int fd, int level, int name, int value) {
   // Fails only where the option has no meaning (a unix socket), which is no error.
   (void)setsockopt(fd, level, name, &value, sizeof value);
-}
-
-void apply_keepalive(int fd, int seconds) {
-  constexpr int kProbes = 3;
-  set_option(fd, SOL_SOCKET, SO_KEEPALIVE, seconds > 0 ? 1 : 0);
-  if (seconds <= 0) return;
-  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, seconds / kProbes));
-  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kProbes);
 }
 
 void set_event(event* which, bool on) {
@@ -116,7 +108,13 @@ void LibeventConn::make_events() {
 }
 
 void LibeventConn::close_socket() {
+  if (watch_ != 0 && peer_silence(fd_).misses_tries) {
+    // The kernel would go on trying, and could deliver an old write after newer ones.
+    const linger discard{.l_onoff = 1, .l_linger = 0};
+    (void)setsockopt(fd_, SOL_SOCKET, SO_LINGER, &discard, sizeof discard);
+  }
   reactor_->cancel(std::exchange(next_, 0));
+  reactor_->cancel(std::exchange(watch_, 0));
   attempts_.clear();
   // Events first: the base must never hold a descriptor that is closed.
   if (read_event_ != nullptr) event_free(std::exchange(read_event_, nullptr));
@@ -207,7 +205,21 @@ void LibeventConn::ended(Attempt& attempt) {
   make_events();
   if (want_write_) set_event(write_event_, true);
   if (want_read_) set_event(read_event_, true);
+  if (keepalive_s_ > 0 && !peer_.is_unix()) watch_delivery();
   handler_->on_writable();
+}
+
+// The kernel sends no keepalive probe while bytes are undelivered, and repeats those for a quarter
+// of an hour. So a dialled connection gives a silent machine as long as keepalive would.
+// TCP_USER_TIMEOUT is no substitute, because it also gives up on a peer that merely does not read.
+void LibeventConn::watch_delivery() {
+  const PeerSilence silence = peer_silence(fd_);
+  const int64_t left_ms = int64_t{2000} * keepalive_s_ - silence.ms;
+  if (left_ms <= 0 && silence.misses_tries) {
+    (void)::shutdown(fd_, SHUT_RDWR);  // The handler hears of it as of any other end.
+    return;
+  }
+  watch_ = reactor_->run_after(std::max<int64_t>(left_ms, 1000), [this] { watch_delivery(); });
 }
 
 void LibeventConn::set_options() {
@@ -286,7 +298,7 @@ size_t LibeventConn::undelivered() const {
 }
 
 bool LibeventConn::move_to(Reactor& reactor) {
-  if (state_ != State::kOpen) return false;
+  if (state_ != State::kOpen || watch_ != 0) return false;
   event_free(read_event_);
   event_free(write_event_);
   want_read_ = want_write_ = false;

@@ -62,6 +62,7 @@ class LibeventConn final : public Conn {
   void fail(const std::string& why);
   int connect_error(int fd);
   void ended(Attempt& attempt);
+  void watch_delivery();
   void on_read_event();
   void on_write_event();
 
@@ -79,7 +80,8 @@ class LibeventConn final : public Conn {
   Address local_;
   std::vector<SocketAddress> candidates_;  // those not tried yet, the next one last
   std::vector<std::unique_ptr<Attempt>> attempts_;
-  TimerId next_ = 0;  // tries the next one
+  TimerId next_ = 0;   // tries the next one
+  TimerId watch_ = 0;  // of watch_delivery(); 0 unless keepalive was set while it connected
   Lifetime lifetime_;
 };
 

@@ -193,6 +193,7 @@ void TlsConn::do_without() {
   state_ = State::kPlain;
   inner_ = std::move(again.value());
   inner_->set_handler(this);
+  inner_->set_keepalive(keepalive_s_);
   inner_->want_read(want_read_);
   inner_->want_write(want_write_);
 }

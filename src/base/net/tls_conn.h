@@ -63,7 +63,10 @@ class TlsConn final : public Conn, public ConnHandler {
   bool unsent() const override { return !output_.empty(); }
   void want_read(bool on) override;
   void want_write(bool on) override;
-  void set_keepalive(int seconds) override { inner_->set_keepalive(seconds); }
+  void set_keepalive(int seconds) override {
+    keepalive_s_ = seconds;
+    inner_->set_keepalive(seconds);
+  }
   void limit_unsent(int bytes) override { inner_->limit_unsent(bytes); }
   bool peer_closed() const override { return inner_->peer_closed(); }
   size_t undelivered() const override { return inner_->undelivered(); }
@@ -118,6 +121,7 @@ class TlsConn final : public Conn, public ConnHandler {
   ConnHandler* handler_ = nullptr;
   State state_;
   bool want_read_ = true, want_write_ = false;
+  int keepalive_s_ = 0;
   bool waits_for_turn_ = false;
   bool tells_connected_ = false;  // with the next on_writable()
   bool more_ = false;             // is here, and no event will tell

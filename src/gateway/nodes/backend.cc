@@ -140,6 +140,13 @@ void Backend::mute() {
   std::ranges::fill(asked_, nullptr);
 }
 
+// HELLO, unlike PING, is allowed to every user.
+void Backend::probe() {
+  if (!options_.takes_probes || !connected() || first_ != nullptr) return;
+  ask(encode_command({"HELLO"}), {});
+  probing_ = true;
+}
+
 void Backend::change_protocol(int protocol) {
   options_.protocol = protocol;
   if (!closed()) ask(encode_command({"HELLO", std::to_string(protocol)}), {});
@@ -338,6 +345,7 @@ void Backend::on_readable() {
     context_.stats.backend_input_bytes += result.bytes;
     since_ns_ = context_.reactor.clock().mono_ns();
     suspected_ = false;
+    probing_ = false;
     if (!take({buffer, result.bytes}, since_ns_)) return close("what came is no answer");
     relieve();
     if (result.bytes < BackendContext::kReadBufferBytes) return;
@@ -500,7 +508,7 @@ void Backend::close(std::string_view reason) {
   }
   ++context_.stats.backend_breaks;
   scripts_.clear();
-  has_features_ = false;
+  has_features_ = probing_ = false;
   owner_.reset();
   resumed_ = 0;
   state_ = State::kClosed;
@@ -566,8 +574,8 @@ void Backend::is_busy(int64_t now_ns) {
 }
 
 void Backend::check(int64_t now_ns) {
-  const bool connecting = state_ == State::kConnecting || state_ == State::kGreeting;
-  if (connecting && now_ns - since_ns_ > kConnectNs) return close("it does not answer");
+  const bool unproven = state_ == State::kConnecting || state_ == State::kGreeting || probing_;
+  if (unproven && now_ns - since_ns_ > kConnectNs) return close("it does not answer");
   if (state_ != State::kReady || first_ == nullptr || suspected_) return;
   if (options_.may_be_silent) return;
   if (now_ns - since_ns_ <= context_.silence_ns) return;

@@ -97,6 +97,7 @@ struct BackendOptions {
   bool quiet = false;          // that it broke is told by its owner
   bool optional = false;       // It is no trouble if it cannot connect.
   bool shared = false;         // Many clients use it, so nothing should wait on it.
+  bool takes_probes = false;   // See Backend::probe().
   // It is one client's own: if the node refuses it, that is the answer to what is sent over it.
   bool answers_refusal = false;
   // RESP3 pushes and the lines of MONITOR; null: they are dropped.
@@ -128,6 +129,8 @@ class Backend final : public ConnHandler, private ReplySink {
   using Done = std::function<void(std::string_view reply)>;
   // `blocks`: see NodeCall.
   void ask(std::string_view bytes, Done done, bool blocks = false);
+  // If the connection is idle, the node must now answer on it as soon as on a new one.
+  void probe();
   // For the commands from now on.
   void change_protocol(int protocol);
   // The node's id of this connection; empty if it is not known.
@@ -166,7 +169,7 @@ class Backend final : public ConnHandler, private ReplySink {
   bool closed() const { return state_ == State::kClosed; }
   // A command is there, and nothing has come back for so long.
   bool silent_for(int64_t ns, int64_t now_ns) const {
-    return connected() && first_ != nullptr && now_ns - since_ns_ > ns;
+    return connected() && first_ != nullptr && !probing_ && now_ns - since_ns_ > ns;
   }
 
   // Writes what was sent in this turn.
@@ -188,8 +191,7 @@ class Backend final : public ConnHandler, private ReplySink {
   enum class Greeting : uint8_t { kRequired, kOptional, kFeatures };
   static constexpr int64_t kConnectNs = 1'000'000'000;
   static constexpr int64_t kBackoffNs = 20'000'000;
-  // An idle connection to a machine that has vanished must be gone before its name has a new
-  // address and serves again.
+  // A machine that vanishes closes no connection, and its node may return at a new address.
   static constexpr int kKeepaliveS = 3;
   static constexpr size_t kMaxErrorBytes = 64 * 1024;
   static constexpr size_t kReadsPerTurn = 4;
@@ -252,6 +254,7 @@ class Backend final : public ConnHandler, private ReplySink {
   bool flush_pending_ = false;
   bool write_wanted_ = false;
   bool suspected_ = false;
+  bool probing_ = false;  // Nothing has come since probe().
 };
 
 }  // namespace holdfast

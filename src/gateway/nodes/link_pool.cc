@@ -10,7 +10,7 @@ LinkPool::LinkPool(BackendContext& context, std::string address, int protocol, i
     : context_(context), address_(std::move(address)) {
   options_.protocol = protocol;
   options_.database = database;
-  options_.may_be_silent = true;
+  options_.may_be_silent = options_.takes_probes = true;
 }
 
 Backend& LinkPool::choose(bool blocks) {

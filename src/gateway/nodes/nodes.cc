@@ -81,7 +81,7 @@ GatewayNode::Links& Nodes::make_links(GatewayNode& node, int protocol, int datab
   BackendOptions how;
   how.protocol = protocol;
   how.database = database;
-  how.shared = true;
+  how.shared = how.takes_probes = true;
   for (int i = 0; i < options().gateway_connections; ++i) {
     made.shared.push_back(std::make_unique<Backend>(context, node.address, how));
   }
@@ -93,6 +93,7 @@ Backend& Nodes::own_link(GatewayNode& node) {
   if (node.own == nullptr) {
     BackendOptions how;
     how.login = BackendOptions::Login::kItself;
+    how.takes_probes = true;
     node.own = std::make_unique<Backend>(context, node.address, std::move(how));
   }
   return *node.own;
@@ -103,16 +104,23 @@ void Nodes::drop_pooled(const Backend& backend) {
 }
 
 // A node that serves nothing any more answers what it has; what it never answers is given up. With
-// numbered writes little is lost when a node is given up that would have answered.
+// numbered writes little is lost when a node is given up that would have answered. Idle connections
+// are probed once: if its machine has vanished, they must be gone before it serves again elsewhere.
 void Nodes::retire_nodes(int64_t now_ns) {
   const int64_t patience_ns = map_is_told_ ? 100 * kNsPerMs : kNsPerSecond;
   for (const auto& [address, node] : topology.nodes()) {
-    if (node->primary || node->leads || node->coordinates) continue;
-    if (node->retired_ns == 0) node->retired_ns = now_ns;
-    if (now_ns - node->retired_ns < patience_ns) continue;
+    if (node->primary || node->leads || node->coordinates) {
+      node->retired_ns = 0;
+      continue;
+    }
+    const bool is_news = node->retired_ns == 0;
+    if (is_news) node->retired_ns = now_ns;
+    const bool is_due = now_ns - node->retired_ns >= patience_ns;
     const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
     for (Backend* backend : backends) {
-      if (backend->address() == address && backend->silent_for(patience_ns, now_ns)) {
+      if (backend->address() != address) continue;
+      if (is_news) backend->probe();
+      if (is_due && backend->silent_for(patience_ns, now_ns)) {
         backend->close("it is silent, and serves no slot any more");
       }
     }

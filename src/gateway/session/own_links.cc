@@ -42,6 +42,7 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
     if (link.node == &node && link.use == use) return *link.backend;
   }
   BackendOptions how = options(has_clients_protocol(use) ? client_.reply.protocol() : 2);
+  how.takes_probes = has_clients_protocol(use);
   how.on_push = [this](std::string_view frame, uint64_t answered) {
     owner_.on_push(frame, answered);
   };

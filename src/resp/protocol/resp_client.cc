@@ -19,6 +19,7 @@
 #include <cstdlib>
 
 #include "base/io/real_disk.h"
+#include "base/net/keepalive.h"
 #include "base/text/parse_number.h"
 #include "resp/protocol/append_command.h"
 
@@ -171,6 +172,7 @@ Status RespClient::connect(const Address& address) {
   fd_ = connect_to_first(found.value(), seconds_);
   if (fd_ < 0) return Status::from_errno("connect to " + where, errno);
   limit_steps(fd_, seconds_);
+  apply_keepalive(fd_, 15);  // A subscriber, for one, waits without a limit.
   // The end of a batch must not wait until the server acknowledges the batch before.
   const int at_once = 1;
   if (!address.is_unix()) ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &at_once, sizeof at_once);

@@ -249,6 +249,21 @@ TEST_CASE_TEMPLATE("tls: links go over node by node", World, RealTls, SimTls) {
   }
 }
 
+TEST_CASE("tls: a link that falls back to plain text keeps its keepalive") {
+  SimTls world;
+  world.configure(world.here, linked(world.files.options(), Demand::kOptional));
+  const auto far = world.net.at("10.0.0.2");
+  const Address address = Address::tcp("10.0.0.2", 7000);
+  StreamServer<PlainNode> server(*far, address, kForNodes);
+  auto node = connect_to(world.here, address);
+  node->conn->set_keepalive(3);
+  node->send("hello\n");
+  REQUIRE(world.run_until([&] { return node->received == "hello"; }));
+  world.net.power_off("10.0.0.2");
+  world.net.power_on("10.0.0.2");
+  CHECK(world.run_until([&] { return node->closed; }));
+}
+
 TEST_CASE("tls: nobody is there to dial") {
   RealTls world;
   world.configure(world.here, linked(world.files.options(), Demand::kOptional));

@@ -545,6 +545,31 @@ TEST_CASE("gateway: a primary that cannot be reached is reported, and its writes
   CHECK(w.gets(*client, "+a SET " + key + "\r\n"));
 }
 
+TEST_CASE("gateway: idle connections to a former primary are kept only if it answers") {
+  for (const bool vanishes : {false, true}) {
+    World w;
+    const std::string key = key_of('b', 1);
+    auto usual = w.client(), waiter = w.client(), watcher = w.client();
+    w.b.set_script([](const std::vector<std::string>&) { return std::string("+OK\r\n"); });
+    usual->send(encoded({"GET", key}));
+    waiter->send(encoded({"BLPOP", key, "0"}));
+    watcher->send(encoded({"WATCH", key}));
+    w.sim.run_for(100);
+    const auto connections = [&w] {
+      return std::ranges::count_if(w.gateway->context().backends, [&w](const Backend* each) {
+        return each->address() == w.b.address() && each->connected();
+      });
+    };
+    REQUIRE(connections() == 3);
+    w.b.mute = vanishes;
+    w.give_map("127.0.0.1:7001", "127.0.0.1:7001");
+    w.sim.run_for(500);
+    CHECK(connections() == 3);  // It may just be slow.
+    w.sim.run_for(1000);
+    CHECK(connections() == (vanishes ? 0 : 3));
+  }
+}
+
 TEST_CASE("gateway: a node that computes is not suspected of being gone") {
   World w;
   auto old = w.client(), young = w.client();
