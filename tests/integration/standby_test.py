@@ -460,7 +460,7 @@ def test_a_standby_that_keeps_lacking_memory_spares_its_source():
         check_equal(int(info(source)["sync_full"]), 2)
         standby("CONFIG", "SET", "maxmemory", "256mb")
         wait_for("the third copy", lambda: has("again"), 60)
-        check_equal(status(second)[0], 0)
+        wait_for("the lag to be measured again", lambda: status(second)[0] == 0)
 
 
 def test_changes_of_indexes_leave_a_standby_fit_for_a_failover():
