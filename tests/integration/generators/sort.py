@@ -41,13 +41,13 @@ def options(rng, store):
 
 
 def SKIP(command, wanted, got):
+    """Elements that BY gives equal texts have no order, so LIMIT may also choose others."""
     words = [str(w).upper() for w in command]
-    # Elements that are equal by what they are sorted by have no order; the order of a set that is
-    # not sorted is free.
-    free = "BY" in words
-    if free and "LIMIT" in words and "ALPHA" in words and wanted[:1] == got[:1] == b"*":
+    if "ALPHA" not in words or not any(a == "BY" and "*" in b for a, b in zip(words, words[1:])):
+        return False
+    if "LIMIT" in words and wanted[:1] == got[:1] == b"*":
         return wanted.split(b"\r\n")[0] == got.split(b"\r\n")[0]
-    return free and sorted(wanted.split(b"\r\n")) == sorted(got.split(b"\r\n"))
+    return sorted(wanted.split(b"\r\n")) == sorted(got.split(b"\r\n"))
 
 
 def commands(rng):

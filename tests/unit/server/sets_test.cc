@@ -119,6 +119,14 @@ TEST_CASE("sets: a sort keeps the order of members whose weights are equal texts
   CHECK(f.run({"SORT", "s", "BY", "absent*"}) == bulks('*', {"a", "b", "c", "d"}));
 }
 
+TEST_CASE("sets: BY nosort leaves the members as they are, or stores them by their own texts") {
+  CommandFixture f;
+  f.run({"SADD", "s", "1", "2", "10"});
+  CHECK(f.run({"SORT", "s", "BY", "nosort", "DESC"}) == bulks('*', {"1", "2", "10"}));
+  f.run({"SORT", "s", "BY", "nosort", "BY", "absent*", "DESC", "STORE", "l"});
+  CHECK(f.run({"LRANGE", "l", "0", "-1"}) == bulks('*', {"2", "10", "1"}));
+}
+
 TEST_CASE("sets: what changes nothing is not logged") {
   CommandFixture f;
   f.run({"SADD", "s", "a", "b"});

@@ -384,10 +384,14 @@ void sort(CommandContext& c, bool may_store) {
       object->type() != ObjectType::kSet && object->type() != ObjectType::kZset) {
     return c.fail(errors::kWrongType);
   }
-  // What has no order of its own gets one where the result is kept or computed with.
-  const bool kept = options.store_at != 0 || c.in_script();
-  if (!options.sorts && kept && object != nullptr && object->type() == ObjectType::kSet) {
-    options.sorts = options.alphabetic = true;
+  // A set has no order for DESC to reverse. It gets one where the result is kept or computed with.
+  if (!options.sorts && object != nullptr && object->type() == ObjectType::kSet) {
+    if (options.store_at != 0 || c.in_script()) {
+      options.sorts = options.alphabetic = true;
+      options.by = {};
+    } else {
+      options.descending = false;
+    }
   }
   if (object != nullptr) expect_room_for(*object);
   const bool may_pause = c.may_pause() && !c.borrows();
