@@ -1,5 +1,6 @@
 """`holdfast import URL`: from a running Redis, Valkey, Sentinel or Redis Cluster."""
 import contextlib
+import itertools
 import os
 import re
 import signal
@@ -476,6 +477,27 @@ def test_status_names_the_import_if_a_source_refuses_to_be_replicated():
         said = wait_for("the reason", lambda: re.search(
             "(?s)unknown command.*", holdfast("status", "--port", server.port, status=1)))[0]
         check("holdfast import --follow" in " ".join(said.split()), said)
+
+
+def test_a_write_just_before_the_subscription_needs_no_event():
+    def write_after_info(data):
+        if b"rdb_changes_since_last_save" in data:
+            with redis.client() as writer:
+                if writer("PUBSUB", "NUMPAT") == 0:
+                    writer("INCR", "early")
+        return data
+
+    with Redis(*EVENTS) as redis, Server() as server, redis.client() as c, \
+            forwarding(redis.port, write_after_info) as (port, _), \
+            Import(f"redis://127.0.0.1:{port}", server.port, "--follow", "--scan") as tool:
+        tool.says(FOLLOWS)
+        before = calls(c, "info")
+        looks = itertools.count(1)  # Each look is an INFO too.
+        wait_for("three checks", lambda: calls(c, "info") - next(looks) >= before + 3)
+        check(c("INCR", "early") > 1, "nothing was written before the subscription")
+        catches_up(server.port, redis.port)
+        said = tool.finish()
+    check("starting over" not in said and "notify-keyspace-events" not in said, said)
 
 
 def test_events_that_are_off_are_named():

@@ -141,7 +141,9 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   if (has_events && !info_field(info, "holdfast_version").empty()) may_have_missed_ = true;
   const bool differs = std::exchange(watched.writes, writes) != writes && !is_first;
   if (differs) written_ns_ = RealClock().mono_ns();
-  if (has_events && !watched.heard && (watched.unheard_checks > 0 || (differs && writes != "0"))) {
+  // A write before the subscription has no event, and needs none, because the scan comes later.
+  const bool had_events = std::exchange(watched.had_events, has_events);
+  if (had_events && !watched.heard && (watched.unheard_checks > 0 || (differs && writes != "0"))) {
     ++watched.unheard_checks;
   }
   return {};

@@ -59,6 +59,7 @@ class SourceChanges {
     bool is_gateway = false;
     std::string writes, flushes;  // its counters
     uint64_t infos = 0;           // its count of INFO commands
+    bool had_events = false;      // The node was subscribed to at the last check.
     bool heard = false;           // The node's feed has named a client's write.
     int unheard_checks = 0;       // since its counter first showed one
   };
