@@ -11,8 +11,8 @@ import urllib.parse
 
 from fixtures.certificates import Authority
 from fixtures.cluster import PATIENT, Cluster
-from fixtures.harness import (BINARY, ROOT, Client, Server, check, check_equal, free_ports, main,
-                              run, wait_for)
+from fixtures.harness import (BINARY, ROOT, Client, Server, base_port, check, check_equal,
+                              free_ports, main, run, wait_for)
 from fixtures.http_port import get, served
 from fixtures.machines import machine
 from fixtures.partners import NGINX
@@ -338,8 +338,7 @@ def test_a_cluster_at_its_coordinator():
 
 
 def test_several_processes():
-    port, = free_ports(1)
-    with tempfile.TemporaryDirectory() as directory:
+    with base_port() as port, tempfile.TemporaryDirectory() as directory:
         ca = Authority(directory).sign("server")
         with machine(2, f"http.port={port}", "resp.password=secret") as server:
             is_one_server(Page(port).log_in("default", "secret"))

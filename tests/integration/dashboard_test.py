@@ -11,7 +11,8 @@ import urllib.request
 
 from fixtures.browser import Browser
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.harness import (Client, Server, base_port, check, check_equal, free_ports, info,
+                              main, wait_for)
 from fixtures.http_port import served
 from fixtures.machines import machine
 
@@ -339,8 +340,8 @@ def test_a_single_server_shows_itself():
 
 
 def test_several_processes_are_one_server():
-    port, = free_ports(1)
-    with Browser() as browser, machine(2, f"http.port={port}", "memory.limit=100mb"):
+    with base_port() as port, Browser() as browser, \
+            machine(2, f"http.port={port}", "memory.limit=100mb"):
         browser.open(f"http://127.0.0.1:{port}")
         sees(browser, "#sums", "of 100 MiB")
         sees(browser, "#nodes", "Processes")

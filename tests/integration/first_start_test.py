@@ -14,8 +14,8 @@ import urllib.parse
 import urllib.request
 
 from fixtures.certificates import Authority
-from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, promise,
-                              run)
+from fixtures.harness import (BINARY, Client, Server, base_port, check, check_equal, free_ports,
+                              main, promise, run)
 from fixtures.machines import machine
 
 SMALL = {"HOLDFAST_ENGINE_WAL_BYTES": "4mb"}
@@ -61,8 +61,7 @@ def as_flags(sets):
 
 @promise
 def test_without_a_file():
-    port, = free_ports(1)
-    with scratch() as directory, socket.socket() as other:
+    with base_port() as port, scratch() as directory, socket.socket() as other:
         with contextlib.suppress(OSError):  # taken either way
             other.bind(("127.0.0.1", port + 3000))
             other.listen()
@@ -111,9 +110,9 @@ def test_help_has_no_types_of_the_parser():
 
 
 def test_password_is_hidden():
-    port, = free_ports(1)
-    with scratch() as directory, started(directory, "--port", port, "--password", "hunter2",
-                                         "--set=cluster.secret=hunter3") as server:
+    with base_port() as port, scratch() as directory, \
+            started(directory, "--port", port, "--password", "hunter2",
+                    "--set=cluster.secret=hunter3") as server:
         shown = pathlib.Path(f"/proc/{server.pid}/cmdline").read_text() + server.greeting
         check("hunter" not in shown, shown)
         with Client(port) as c:
@@ -155,8 +154,8 @@ def test_rewrite_of_users_keeps_the_hash_of_a_secret_out():
 
 
 def test_the_dashboard_follows_the_password():
-    port, = free_ports(1)
-    with scratch() as directory, started(directory, "--port", port) as server, Client(port) as c:
+    with base_port() as port, scratch() as directory, \
+            started(directory, "--port", port) as server, Client(port) as c:
         dashboard = urllib.parse.urlsplit(re.search(r"http://\S+", server.greeting)[0]).netloc
 
         def status(password):

@@ -15,7 +15,7 @@ import redis
 
 from fixtures.certificates import Authority
 from fixtures.children import children_of, is_running, status_of
-from fixtures.harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports,
+from fixtures.harness import (BINARY, ROOT, Client, Failed, Server, base_port, check, check_equal,
                               info, main, run, wait_for)
 from fixtures.http_port import get, samples
 from fixtures.machines import KEYS, SMALL, contents, fill, machine
@@ -100,8 +100,7 @@ def stop_while_loading(server, name):
 
 
 def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
-    http = free_ports(1)[0]
-    with machine(2, f"http.port={http}", "log.level=debug") as server:
+    with base_port() as http, machine(2, f"http.port={http}", "log.level=debug") as server:
         check_equal(get(http, "/ready"), (200, "ready\n"))
         nodes = redis.RedisCluster(host="127.0.0.1", port=server.port)
         first = next(line for line in server.log().splitlines()
@@ -124,8 +123,7 @@ def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
 
 
 def test_processes_that_stand_still_are_not_ready():
-    http = free_ports(1)[0]
-    with machine(2, f"http.port={http}") as server:
+    with base_port() as http, machine(2, f"http.port={http}") as server:
         children = children_of(server.process.pid)
         nodes = [children["holdfast-1"], children["holdfast-2"]]
         try:
@@ -219,9 +217,9 @@ def test_damaged_data_stops_the_server():
 
 
 def test_it_is_one_server_to_its_operator():
-    http = free_ports(1)[0]
-    with machine(3, f"http.port={http}", "resp.password=word", "http.password=",
-                 "memory.limit=400mb") as server, server.client() as client:
+    with base_port() as http, \
+            machine(3, f"http.port={http}", "resp.password=word", "http.password=",
+                    "memory.limit=400mb") as server, server.client() as client:
         client("AUTH", "word")
         fill(client)
         client("SET", "large", random.randbytes(3 << 20))
