@@ -39,11 +39,20 @@ def count(server: Rival, row: str) -> int:
     return instructions // REQUESTS
 
 
+def check_keys_were_found(server: Rival) -> None:
+    """A miss is cheaper than a hit. A few are normal, since random writes can leave out a key."""
+    hits, misses = server.info("keyspace_hits"), server.info("keyspace_misses")
+    if 100 * misses >= hits:
+        sys.exit(f"the counts are not valid: reads had {misses} misses and {hits} hits")
+
+
 def counts_of_new_server() -> dict[str, int]:
     with tempfile.TemporaryDirectory(prefix="holdfast-counts-") as directory:
         try:
             server = start(pathlib.Path(directory), HOLDFAST, "server", "memory.yaml", [])
-            return {row: count(server, row) for row in ROWS}
+            counts = {row: count(server, row) for row in ROWS}
+            check_keys_were_found(server)
+            return counts
         finally:
             stop_all()
 
