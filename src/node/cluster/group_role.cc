@@ -112,6 +112,7 @@ void GroupRole::make_coordinator(Server& server) {
 void GroupRole::tell_gateway(const Server& server) {
   const Member& leader = only_shard().replica()->core().leader();
   if (leader == gateway_knows_) return;
+  if (is_single() && server.addresses().empty()) return;  // A stopping server has closed its ports.
   gateway_knows_ = leader;
   ClusterMap map = is_single() ? map_of_one(server.addresses()[0].to_string()) : group_.map();
   map.revision = system_.gateway->topology().map().revision + 1;
