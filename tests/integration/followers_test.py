@@ -72,6 +72,7 @@ def test_it_follows_the_next_primary():
         theirs("REPLICAOF", "127.0.0.1", group.servers[primary].port)
         wait_for("the copy", lambda: replication(theirs)["master_link_status"] == "up", 60)
         time.sleep(0.5)
+        wait_for("a write", lambda: writer.has_written)
         writer.ending.set()
         group.servers[primary].kill()
         group.servers[primary].start()
