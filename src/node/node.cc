@@ -257,8 +257,8 @@ Status Node::make_server() {
 std::unique_ptr<Conn> Node::connect_own_gateway(const std::string& address) {
   Clients& clients = server_->front().clients();
   if (clients.addresses().empty()) return nullptr;  // it is stopping
-  const bool own = address == clients.addresses()[0].to_string() ||
-                   address == role_->peering().client_address(options_.cluster_node);
+  const bool own =
+      address == clients.addresses()[0].to_string() || address == role_->address_at_gateway();
   if (!own) return nullptr;
   auto [dials, accepts] =
       connect_in_memory(system_.gateway->context().reactor, Address::unix_socket("gateway"));

@@ -58,6 +58,31 @@ def test_a_user_without_a_password_has_only_its_own_rights():
             check("NOPERM" in c.error("SET", "a", 1), "guest may only read")
 
 
+def test_gateway_port_does_not_use_the_port_that_its_server_has_left():
+    old, new, port = free_ports(3)
+    with Server(f"resp.port={old}", f"gateway.port={port}") as server, server.client() as direct:
+        direct("CONFIG", "SET", "port", new)
+        with Server(f"resp.port={old}") as other, other.client() as theirs, Client(port) as c:
+            c("SET", "a", "1")
+            check_equal([direct("GET", "a"), theirs("GET", "a")], [b"1", None])
+
+
+def test_clients_of_a_gateway_port_go_on_while_its_server_changes_ports():
+    port, *moves = free_ports(6)
+    with Server(f"gateway.port={port}") as server, server.client() as direct, Client(port) as c, \
+            Client(port) as worker, Client(port) as subscriber:
+        subscriber("SUBSCRIBE", "news")
+        for new in moves:
+            worker.send_raw(worker.encode("BLPOP", "jobs", 0))
+            c.send_raw(c.encode("INCR", new) * 3000)
+            direct("CONFIG", "SET", "port", new)
+            check_equal([c.read() for _ in range(3000)], list(range(1, 3001)))
+            c("RPUSH", "jobs", new)
+            check_equal(worker.read(), [b"jobs", b"%d" % new])
+            c("PUBLISH", "news", new)
+            check_equal(subscriber.read(), [b"message", b"news", b"%d" % new])
+
+
 def test_own_connections_of_a_gateway_port_use_the_servers_password():
     port, = free_ports(1)
     with Server(f"gateway.port={port}", "resp.password=pw"), Client(port) as c:

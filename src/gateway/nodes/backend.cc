@@ -24,6 +24,11 @@ const std::string& password_at_nodes(const Options& options) {
 Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::string& address) {
   if (context.connect_own_node) {
     if (std::unique_ptr<Conn> own = context.connect_own_node(address)) return own;
+    // A single server has no other node, and its address may belong to another program by now.
+    if (context.options.mode == Mode::kStandalone &&
+        context.options.replication == Replication::kNone) {
+      return Status::unavailable("the server is stopping");
+    }
   }
   const Result<Address> to = Address::parse(address);
   if (!to.ok()) return to.status();

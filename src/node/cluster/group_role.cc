@@ -114,7 +114,9 @@ void GroupRole::tell_gateway(const Server& server) {
   if (leader == gateway_knows_) return;
   if (is_single() && server.addresses().empty()) return;  // A stopping server has closed its ports.
   gateway_knows_ = leader;
-  ClusterMap map = is_single() ? map_of_one(server.addresses()[0].to_string()) : group_.map();
+  address_at_gateway_ = is_single() ? server.addresses()[0].to_string()
+                                    : group_.client_address(options_.cluster_node);
+  ClusterMap map = is_single() ? map_of_one(address_at_gateway_) : group_.map();
   map.revision = system_.gateway->topology().map().revision + 1;
   system_.gateway->set_map(std::move(map), true);
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "coord/coordinator.h"
@@ -23,6 +24,7 @@ class GroupRole final : public NodeRole {
   Shards& shards() override { return shards_; }
   std::vector<Shard*> hosted() const override;
   NodeDevices* devices() override { return devices_.get(); }
+  std::string address_at_gateway() override { return address_at_gateway_; }
 
   void add_hooks(ServerHooks& hooks) override;
   Result<std::vector<RecoveredShard>> open(Engine& engine) override;
@@ -46,6 +48,7 @@ class GroupRole final : public NodeRole {
   std::unique_ptr<Coordinator> coordinator_;  // null: none
   std::unique_ptr<CoordinatorAdmin> admin_;   // its operators'
   Member gateway_knows_;                      // who serves the group
+  std::string address_at_gateway_;
 };
 
 }  // namespace holdfast

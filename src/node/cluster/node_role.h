@@ -50,6 +50,10 @@ class NodeRole {
     return options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
   }
   virtual Peering& peering() = 0;
+  // The node's own gateway knows it by this address, even after CONFIG SET has changed its port.
+  virtual std::string address_at_gateway() {
+    return peering().client_address(options_.cluster_node);
+  }
   virtual Shards& shards() = 0;
   // Unlike shards(), this includes a shard that is still being loaded.
   virtual std::vector<Shard*> hosted() const = 0;
