@@ -6,6 +6,9 @@ valgrind counts them in user space, at a server with the engine mem and in pipel
 differs by more than 3 % fails in either direction: a gain that is not written down could be lost
 again. Counts depend on the processor's kind and the compiler, so the file has some for each.
 
+Lua's collector does more work in some processes than in others, so EVAL's count varies by up to
+4 %. After --write, set it by hand to the middle of the counts that several runs give.
+
 Usage: scripts/instruction_counts.py [--write]    --write puts this build's counts into the file
 """
 import pathlib
