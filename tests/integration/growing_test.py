@@ -1,22 +1,12 @@
 """A single server becomes a group of three while clients write, and a single server again; and a
 store that is one of several copies is not taken for the only one."""
-import contextlib
 import shutil
 
-from fixtures import load
 from fixtures.cluster import STEADY, Cluster
-from fixtures.group import Group
+from fixtures.group import Group, writers
 from fixtures.growing import Nodes, attempt
 from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import contents, fill
-
-
-@contextlib.contextmanager
-def writers(nodes, count=4):
-    told = load.Told()
-    made = [load.Writer(nodes.ports, f"w{i}", timeout=2, told=told) for i in range(count)]
-    with load.running(made) as threads:
-        yield threads
 
 
 def check_kept(nodes, threads, node):

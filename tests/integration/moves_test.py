@@ -48,7 +48,7 @@ def clients_write(cluster):
     """Meanwhile; afterwards nothing of theirs is lost."""
     cluster.whole()
     threads = writers(cluster)
-    with load.running(threads):
+    with load.writing(threads):
         yield threads
     with cluster.client("g1", timeout=20) as c:
         for thread in threads:

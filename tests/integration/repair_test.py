@@ -67,9 +67,9 @@ class Reader(threading.Thread):
 def load(group, value_bytes=200):
     """Writers and readers; afterwards nothing was lost and nothing was wrong."""
     readers = [Reader(group, i) for i in range(2)]
-    for reader in readers:
-        reader.start()
     with writers(group, count=2, value_bytes=value_bytes) as threads:
+        for reader in readers:
+            reader.start()
         yield
     for reader in readers:
         reader.ending.set()
