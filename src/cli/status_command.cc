@@ -38,11 +38,12 @@ bool is_figure(std::string_view name, std::string_view value) {
          (point == 1 || value[0] != '0');
 }
 
-// Connects to the node to which a gateway forwards. False: `info` is not a gateway's.
+// Connects to the node to which a gateway forwards, if `info` is a gateway's. A single server's
+// gateway reports store_format itself, so the password need not go to a second address.
 bool connect_behind_gateway(std::string_view info, RespClient& node) {
   constexpr std::string_view kAddress = "address=";
   const std::string_view row = info_field(info, "gateway_node0");
-  if (!row.starts_with(kAddress)) return false;
+  if (!row.starts_with(kAddress) || !info_field(info, "store_format").empty()) return false;
   const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
   return at.ok() && node.connect(at.value()).ok();
 }

@@ -72,13 +72,14 @@ void add_field(std::string_view name, std::string_view value, bool is_amount,
   }
 }
 
-void add_node(const std::string& node, std::string_view text, Totals* totals) {
+void add_node(const std::string& node, std::string_view text, bool is_single, Totals* totals) {
   ++totals->nodes;
   for (const auto& [name, value] : section_of(text, "Memory")) {
     const bool is_same = name == "total_system_memory" || name.starts_with("number_of_");
     add_field(name, value, !is_same, &totals->memory);
   }
   for (const auto& [name, value] : section_of(text, "Persistence")) {
+    if (is_single && name == "store_format") add_field(name, value, false, &totals->persistence);
     const bool of_redis =
         name.starts_with("rdb_") || name.starts_with("aof_") || name.ends_with("loading");
     if (!of_redis && name != "engine" && name != "durability") continue;
@@ -155,10 +156,11 @@ Totals totals_of(Gateway& gateway, std::span<const std::string_view> answers) {
   const std::vector<SlotId> slots = gateway.topology().slots_of_all();
   for (size_t i = 0; i < answers.size(); ++i) {
     const GatewayNode* owner = i < slots.size() ? gateway.topology().owner(slots[i]) : nullptr;
-    const std::string node = owner == nullptr ? "a node" : "node " + owner->address;
+    const std::string node =
+        owner == nullptr ? "a node" : "node " + gateway.context().current_address(owner->address);
     ReplyElement element;
     if (ReplyCursor(answers[i]).next(&element) && element.is_string()) {
-      add_node(node, element.text, &totals);
+      add_node(node, element.text, gateway.context().is_in_single_server(), &totals);
     } else {
       totals.problems.push_back({"silent", node + " does not say how it is"});
     }
@@ -167,7 +169,7 @@ Totals totals_of(Gateway& gateway, std::span<const std::string_view> answers) {
 }
 
 struct NodeLinks {
-  std::string_view address;
+  std::string address;
   uint64_t connections = 0, unanswered = 0, unanswered_bytes = 0;
 };
 
@@ -269,7 +271,8 @@ void Gateway::add_own_section(MetricSheet& t, size_t answering) {
   GatewayFigures own{nodes_.topology.map().revision, nodes_.map_is_told(),
                      nodes_.topology.complete(), answering, retrying_.size()};
   for (const GatewayNode* node : nodes_.topology.primaries()) {
-    NodeLinks& links = own.nodes.emplace_back(NodeLinks{node->address});
+    NodeLinks& links =
+        own.nodes.emplace_back(NodeLinks{nodes_.context.current_address(node->address)});
     for (const Backend* backend : nodes_.context.backends) {
       if (backend->address() != node->address || !backend->connected()) continue;
       ++links.connections;

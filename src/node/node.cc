@@ -273,6 +273,12 @@ Status Node::open_gateway() {
       [this, alive = lifetime_.alive()](const std::string& address) {
         return *alive ? connect_own_gateway(address) : nullptr;
       };
+  system_.gateway->context().current_address =
+      [this, alive = lifetime_.alive()](const std::string& address) {
+        if (!*alive || address != role_->address_at_gateway()) return address;
+        if (!role_->is_single()) return role_->peering().client_address(options_.cluster_node);
+        return server_->addresses().empty() ? address : server_->addresses()[0].to_string();
+      };
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   Options where = options_;

@@ -3,6 +3,7 @@ of one Redis, and in front of a cluster."""
 import contextlib
 import functools
 import importlib
+import json
 import os
 
 import differential_test
@@ -10,7 +11,8 @@ import differential_types_test as types
 from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
-from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
+                              run, wait_for)
 from fixtures.reference import Redis, raw_reply
 
 GATEWAY = "conf/cluster/gateway.yaml"
@@ -65,6 +67,27 @@ def test_gateway_port_does_not_use_the_port_that_its_server_has_left():
         with Server(f"resp.port={old}") as other, other.client() as theirs, Client(port) as c:
             c("SET", "a", "1")
             check_equal([direct("GET", "a"), theirs("GET", "a")], [b"1", None])
+
+
+def test_gateway_port_reports_the_current_port_of_its_server():
+    new, port, peer = free_ports(3)
+    with Server(f"gateway.port={port}") as server, server.client() as direct, Client(port) as c:
+        direct("CONFIG", "SET", "port", new)
+        check_equal(info(c)["gateway_node0"].split(",")[0], f"address=127.0.0.1:{new}")
+        direct("CONFIG", "SET", "cluster.node", 1, "cluster.members", f"1=127.0.0.1:{peer}/{new}",
+               "cluster.replication", "raft")
+        check_equal(info(c)["gateway_node0"].split(",")[0], f"address=127.0.0.1:{new}")
+
+
+def test_status_at_the_gateway_port_of_a_single_server_connects_nowhere_else():
+    port, = free_ports(1)
+    with Server(f"gateway.port={port}") as server, server.client() as direct:
+        for _ in range(5):  # The gateway opens its own connections as its first clients come.
+            before = info(direct)
+            told = json.loads(run(BINARY, "status", "--json", "--port", port))
+        check_equal(info(direct)["total_connections_received"],
+                    before["total_connections_received"])
+        check_equal(told["upgrade"]["nodes"][0]["store_format"], int(before["store_format"]))
 
 
 def test_clients_of_a_gateway_port_go_on_while_its_server_changes_ports():

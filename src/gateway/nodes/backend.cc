@@ -25,10 +25,7 @@ Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::str
   if (context.connect_own_node) {
     if (std::unique_ptr<Conn> own = context.connect_own_node(address)) return own;
     // A single server has no other node, and its address may belong to another program by now.
-    if (context.options.mode == Mode::kStandalone &&
-        context.options.replication == Replication::kNone) {
-      return Status::unavailable("the server is stopping");
-    }
+    if (context.is_in_single_server()) return Status::unavailable("the server is stopping");
   }
   const Result<Address> to = Address::parse(address);
   if (!to.ok()) return to.status();
@@ -36,6 +33,10 @@ Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::str
 }
 
 }  // namespace
+
+bool BackendContext::is_in_single_server() const {
+  return options.mode == Mode::kStandalone && options.replication == Replication::kNone;
+}
 
 std::string encode_command(std::initializer_list<std::string_view> words) {
   std::string bytes;

@@ -63,6 +63,8 @@ struct BackendContext {
   BackendContext(Reactor& reactor_in, Net& net_in, const Options& options_in)
       : reactor(reactor_in), net(net_in), options(options_in) {}
 
+  bool is_in_single_server() const;
+
   Reactor& reactor;
   Net& net;
   const Options& options;               // read at each login, because passwords change at run time
@@ -75,6 +77,8 @@ struct BackendContext {
   // Only a gateway within a node has this hook. It connects to that node without a socket, and
   // gives null for any other address.
   std::function<std::unique_ptr<Conn>(const std::string& address)> connect_own_node;
+  // Gives the address at which others reach a node. The map keeps a single server's first one.
+  std::function<std::string(const std::string& address)> current_address = std::identity();
   // The node behind a backend cannot be reached, broke the connection, or does not answer.
   std::function<void(const std::string& address)> on_trouble;
   // What is queued for a backend is little again, and these clients have waited for that.
