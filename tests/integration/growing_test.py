@@ -15,6 +15,17 @@ def check_kept(nodes, threads, node):
             thread.check(c)
 
 
+def test_status_of_a_server_that_is_single_again_asks_no_former_member():
+    with Nodes() as nodes:
+        nodes.start(1)
+        nodes.ask(1, "CONFIG", "SET", "cluster.node", 1, "cluster.members", nodes.members,
+                  "cluster.replication", "raft")
+        wait_for("it is single",
+                 lambda: attempt(nodes, "CONFIG", "SET", "cluster.replication", "none"))
+        told = run(BINARY, "status", "--port", nodes.ports[1])
+        check("all is well" in told, told)
+
+
 def test_a_single_server_becomes_a_group_and_a_single_server_again():
     with Nodes() as nodes:
         nodes.start(1)

@@ -251,6 +251,9 @@ const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
 
 void ask_group(RespClient& server, std::vector<Problem>* problems, std::vector<std::string>* notes,
                std::vector<NodeRelease>* releases) {
+  // A server that is single again may still list its former group.
+  const Result<RespValue> mode = server.ask_ok({"CONFIG", "GET", "cluster.replication"});
+  if (mode.ok() && mode.value().field("cluster.replication").text == "none") return;
   // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
   const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
   const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
