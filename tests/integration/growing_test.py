@@ -1,6 +1,8 @@
 """A single server becomes a group of three while clients write, and a single server again; and a
 store that is one of several copies is not taken for the only one."""
+import select
 import shutil
+import socket
 
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group, writers
@@ -15,15 +17,30 @@ def check_kept(nodes, threads, node):
             thread.check(c)
 
 
+def start_single_with_former_members(nodes):
+    nodes.start(1)
+    nodes.ask(1, "CONFIG", "SET", "cluster.node", 1, "cluster.members", nodes.members,
+              "cluster.replication", "raft")
+    wait_for("it is single", lambda: attempt(nodes, "CONFIG", "SET", "cluster.replication", "none"))
+
+
 def test_status_of_a_server_that_is_single_again_asks_no_former_member():
     with Nodes() as nodes:
-        nodes.start(1)
-        nodes.ask(1, "CONFIG", "SET", "cluster.node", 1, "cluster.members", nodes.members,
-                  "cluster.replication", "raft")
-        wait_for("it is single",
-                 lambda: attempt(nodes, "CONFIG", "SET", "cluster.replication", "none"))
+        start_single_with_former_members(nodes)
         told = run(BINARY, "status", "--port", nodes.ports[1])
         check("all is well" in told, told)
+
+
+def test_a_gateway_of_a_server_that_is_single_again_subscribes_at_no_former_member():
+    with Nodes() as nodes, socket.create_server(("127.0.0.1", nodes.ports[2])) as former:
+        start_single_with_former_members(nodes)
+        with Server("mode=gateway", f"gateway.seeds=127.0.0.1:{nodes.ports[1]}") as gateway, \
+                gateway.client() as c:
+            check_equal(c("SUBSCRIBE", "news"), [b"subscribe", b"news", 1])
+            nodes.ask(1, "PUBLISH", "news", "hello")
+            check_equal(c.read(), [b"message", b"news", b"hello"])
+            callers, _, _ = select.select([former], [], [], 0)
+            check(not callers, "the gateway connected to a former member")
 
 
 def test_a_single_server_becomes_a_group_and_a_single_server_again():
