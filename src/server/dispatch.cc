@@ -56,6 +56,13 @@ bool is_refusal(CommandContext& c, const ReplyWriter::Mark& start) {
   return script.turned_away;
 }
 
+// Whether this is a PUBLISH that belongs to no shard, or an EXEC with one and without keys.
+bool has_message_for_any_node(uint32_t flags, const Route& route) {
+  constexpr uint32_t kPublishes = kPubSub | kMayReplicate;
+  return (flags & kPublishes) == kPublishes && route.shard == nullptr &&
+         route.slot == Route::kNoSlot;
+}
+
 }  // namespace
 
 FrontClient::Greeting Session::greeting() const {
@@ -79,6 +86,15 @@ std::string Session::not_served(const Command& command, std::span<const std::str
   // The subscribers of gateways listen at a group's primary, so messages go where writes go.
   const bool publishes = command.has(kPubSub) && command.has(kMayReplicate);
   if (publishes && of_gateway() && route.shard != nullptr) flags |= kWrite;
+  // In a cluster, any node takes a message once the subscribers have had time to listen there. Only
+  // gateways that ask for GATEWAY FEATURES have such subscribers.
+  if (withdraws_waits && has_message_for_any_node(flags, route)) {
+    if (refuses_slot(route.slot)) return std::string(errors::kServedSince);
+    if (server_.subscriber_links().awaits_links()) {
+      slot_refused(route.slot);
+      return std::string(errors::kNotServed);
+    }
+  }
   std::string reason;
   if (of_gateway()) reason = router.refusal_if_stranded(flags, command, route);
   if (reason.empty()) reason = router.not_served(reads_backups(), route, flags, command, args);

@@ -257,7 +257,7 @@ void Server::every_100ms() {
   release_gateways();
   hub_.look();
   old_replies_.drop(shards_, clock());
-  subscriber_links_.look();
+  subscriber_links_.every_100ms();
   const auto upgrades = [](Shard& shard) {
     return !shard.engine().info().allows(StoreFormat::kOf02);
   };

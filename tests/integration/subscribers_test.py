@@ -1,5 +1,6 @@
 """A subscriber at a gateway gets every message, in order, or its connection is closed."""
 import contextlib
+import signal
 import threading
 
 import pytest
@@ -97,6 +98,35 @@ def test_a_kill_loses_nothing_on_an_open_connection(doors):
             check_equal({n for n in sent if n < heard[-1]} - set(heard), set(), "missed messages")
 
 
+def test_a_message_that_a_restarted_replica_sent_unheard_closes_the_subscriber():
+    with doors_of(GroupDoors) as doors:
+        doors.lead(1)
+        listener = Listener(doors.ports["lone"], "SUBSCRIBE", "news")
+        doors.group.kill(2)
+        # The gateway reads that its link to the replica is gone before it passes this on.
+        doors.group.ask(1, "PUBLISH", "news", "heard")
+        wait_for("the first message", lambda: listener.heard)
+        doors.lone.process.send_signal(signal.SIGSTOP)
+        try:
+            doors.group.start(2)
+            doors.group.ask(2, "PUBLISH", "news", "missed")
+        finally:
+            doors.lone.process.send_signal(signal.SIGCONT)
+        wait_for("the subscriber to be closed", lambda: listener.closed)
+
+
+def test_a_replica_tells_of_a_message_that_a_new_link_had_not_subscribed_to_yet():
+    with doors_of(GroupDoors) as doors:
+        replica = doors.group.primary() % 3 + 1
+        with connect(doors.group.ports[replica]) as link:
+            link("HELLO", 3)
+            link("GATEWAY", "LISTEN")
+            check_equal(link.read(), "OK")
+            doors.group.ask(replica, "PUBLISH", "news", "missed")
+            told = link("PING")
+            check(told[0] == b"source" and told[2] > 0, f"the replica says {told}")
+
+
 def test_a_publisher_need_not_wait_for_the_reply_to_subscribe(doors):
     """go-redis does not."""
     for port in doors.ports.values():
@@ -182,6 +212,20 @@ def test_a_flooded_subscriber_slows_only_its_own_publishers():
         first.send_raw(first.encode("PUBLISH", "other", "m") * 200)
         second.send_raw(second.encode("PUBLISH", "flood-too", "m") * 40)
         check_equal([healthy.read()[1] for _ in range(240)][-1], b"flood-too")
+
+
+def test_pipelined_messages_keep_their_order_when_their_node_stops_serving():
+    with doors_of(ClusterDoors, shards=1) as doors, connect(doors.ports["lone"]) as c:
+        listener, sent = Listener(doors.ports["own"], "SUBSCRIBE", "news"), 0
+        for _ in range(6):
+            handover = threading.Thread(target=doors.hand_over)
+            handover.start()
+            while handover.is_alive():
+                replies = c.pipeline([("PUBLISH", "news", sent + n) for n in range(1000)])
+                check_equal(set(replies), {1})
+                sent += len(replies)
+        wait_for("the last message", lambda: listener.closed or len(listener.heard) >= sent, 60)
+        check(listener.heard == [b"%d" % n for n in range(sent)], "messages differ")
 
 
 def test_many_fences_cost_a_subscriber_one_question():

@@ -146,6 +146,14 @@ inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
   return *detour;
 }
 
+// A message that takes a new way waits for those before it, because their node may yet refuse them.
+bool Delivery::may_publish(SlotId slot) {
+  const std::pair<const GatewayNode*, SlotId> way(nodes_.topology.owner(slot), slot);
+  if (way_of_messages_.first != nullptr && way != way_of_messages_ && !is_alone()) return false;
+  way_of_messages_ = way;
+  return true;
+}
+
 // Subscribers must not get this message before those that were published at another node.
 void Delivery::fence(Backend& backend, GatewayNode& node) {
   const GatewayNode* of_client = std::exchange(published_at_, &node);

@@ -10,18 +10,42 @@ namespace holdfast {
 
 void SubscriberLinks::add(ClientConn& client) {
   look();
-  if (!std::exchange(client.listens_everywhere, true)) ids_.push_back(client.id());
+  if (!std::exchange(client.listens_everywhere, true)) {
+    ids_.push_back(client.id());
+    if (!told_.serves) new_ids_.push_back(client.id());
+  }
   tell(client, 0);
 }
 
 void SubscriberLinks::look() {
-  std::erase_if(ids_, [this](uint64_t id) { return clients_.find(id) == nullptr; });
+  const auto is_gone = [this](uint64_t id) { return clients_.find(id) == nullptr; };
+  std::erase_if(ids_, is_gone);
+  std::erase_if(new_ids_, is_gone);
   if (source_() != told_) tell_all();
+}
+
+void SubscriberLinks::every_100ms() {
+  if (ticks_to_wait_ > 0) --ticks_to_wait_;
+  look();
+}
+
+// Links that come later learn of the message from their first push. A new link has had that push,
+// but may not have subscribed yet, so it gets another.
+void SubscriberLinks::note_idle_message(const ClientConn& publisher) {
+  served_until_ns_ = clients_.clock().mono_ns();
+  for (const uint64_t id : std::exchange(new_ids_, {})) {
+    ClientConn* client = clients_.find(id);
+    if (client != nullptr && client != &publisher && !client->closing()) tell(*client, 0);
+  }
 }
 
 void SubscriberLinks::tell_all(int64_t time_us, const ClientConn* except) {
   if (told_.serves) served_until_ns_ = clients_.clock().mono_ns();
   told_ = source_();
+  if (told_.serves) {
+    new_ids_.clear();
+    ticks_to_wait_ = 0;
+  }
   for (const uint64_t id : ids_) {
     ClientConn* client = clients_.find(id);
     if (client != nullptr && client != except && !client->closing()) tell(*client, time_us);

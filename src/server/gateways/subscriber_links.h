@@ -7,7 +7,8 @@
 //
 //   source RUN_ID IDLE_MS TIME_US ADDRESS...
 //
-// IDLE_MS is 0 while the node serves slots, the time since it last did, or -1 if it never has.
+// IDLE_MS is 0 while the node serves slots. Otherwise it is the time since the node last served or
+// published, or -1 if it has done neither.
 // TIME_US is the time of the change by the wall clock. The addresses are those of the other nodes.
 // gateway/session/subscriber.h says what is made of that.
 //
@@ -46,21 +47,29 @@ class SubscriberLinks {
   void fence(int64_t time_us) { fence_us_ = std::max(fence_us_.value_or(0), time_us); }
   // The publisher is left out, because it may be in the middle of a reply.
   void before_message(const ClientConn& publisher) {
+    if (!told_.serves) note_idle_message(publisher);
     if (fence_us_) tell_all(*std::exchange(fence_us_, {}), &publisher);
   }
-  // Called regularly: tells all if something has changed unannounced.
-  void look();
+  // The node has just started and serves nothing, so subscribers may not have come back to it yet.
+  bool awaits_links() const { return ticks_to_wait_ > 0 && !source_().serves; }
+  void every_100ms();
 
  private:
+  // Tells all if something has changed unannounced.
+  void look();
+  void note_idle_message(const ClientConn& publisher);
   void tell_all(int64_t time_us, const ClientConn* except);
   void tell(ClientConn& client, int64_t time_us) const;
 
   Clients& clients_;
   const std::function<Source()> source_;
+  // The wait is counted in ticks, because no link can come while a slow start holds the reactor.
+  int ticks_to_wait_ = 10;
   Source told_;
   std::optional<int64_t> served_until_ns_;
   std::optional<int64_t> fence_us_;  // of a fence that is still to be told
   std::vector<uint64_t> ids_;
+  std::vector<uint64_t> new_ids_;  // of links that have come since an idle node's last message
 };
 
 }  // namespace holdfast
