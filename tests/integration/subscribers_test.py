@@ -2,6 +2,7 @@
 import contextlib
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from fixtures.cluster import STEADY, Cluster
@@ -215,15 +216,16 @@ def test_a_flooded_subscriber_slows_only_its_own_publishers():
 
 
 def test_pipelined_messages_keep_their_order_when_their_node_stops_serving():
-    with doors_of(ClusterDoors, shards=1) as doors, connect(doors.ports["lone"]) as c:
+    with doors_of(ClusterDoors, shards=1) as doors, connect(doors.ports["lone"]) as c, \
+            ThreadPoolExecutor(1) as pool:
         listener, sent = Listener(doors.ports["own"], "SUBSCRIBE", "news"), 0
         for _ in range(6):
-            handover = threading.Thread(target=doors.hand_over)
-            handover.start()
-            while handover.is_alive():
+            handover = pool.submit(doors.hand_over)
+            while not handover.done():
                 replies = c.pipeline([("PUBLISH", "news", sent + n) for n in range(1000)])
                 check_equal(set(replies), {1})
                 sent += len(replies)
+            handover.result()
         wait_for("the last message", lambda: listener.closed or len(listener.heard) >= sent, 60)
         check(listener.heard == [b"%d" % n for n in range(sent)], "messages differ")
 
