@@ -325,8 +325,9 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
            (parsed.command->spec.flags & kMaySpan) != 0)) {
         route = widen(route, *parsed.command, request_args);
       }
-      if (is_listening(parsed.command) && server_.shards().in_cluster()) {
-        route = {.everywhere = true};
+      if (is_listening(parsed.command)) {
+        server_.subscriber_links().before_request(*this);
+        if (server_.shards().in_cluster()) route = {.everywhere = true};
       }
       const bool yields = server_.admission().turn_is_over(id(), *clock_ns - read_ns) &&
                           server_.scripting().running == nullptr && source == nullptr;

@@ -56,6 +56,12 @@ def sending(port, command):
         sender.join()
 
 
+def questions(node):
+    """Counts the questions that gateways have asked the node, as they do for each fence."""
+    stats = node("INFO", "commandstats").decode()
+    return int(stats.split("cmdstat_gateway|features:calls=")[1].split(",")[0])
+
+
 def goes_on(numbers):
     before = len(numbers)
     wait_for("more messages", lambda: len(numbers) > before + 20, 60)
@@ -116,16 +122,32 @@ def test_a_message_that_a_restarted_replica_sent_unheard_closes_the_subscriber()
         wait_for("the subscriber to be closed", lambda: listener.closed)
 
 
-def test_a_replica_tells_of_a_message_that_a_new_link_had_not_subscribed_to_yet():
+def test_a_replica_tells_of_a_message_that_a_link_had_not_subscribed_to_yet():
     with doors_of(GroupDoors) as doors:
         replica = doors.group.primary() % 3 + 1
         with connect(doors.group.ports[replica]) as link:
             link("HELLO", 3)
             link("GATEWAY", "LISTEN")
             check_equal(link.read(), "OK")
-            doors.group.ask(replica, "PUBLISH", "news", "missed")
-            told = link("PING")
-            check(told[0] == b"source" and told[2] > 0, f"the replica says {told}")
+            for channel in ("first", "later"):
+                doors.group.ask(replica, "PUBLISH", channel, "missed")
+                told = link("SUBSCRIBE", channel)
+                check(told[0] == b"source" and told[2] > 0, f"the replica says {told}")
+                check_equal(link.read()[0], b"subscribe")
+            check_equal(link("SUBSCRIBE", "quiet")[0], b"subscribe")
+
+
+def test_messages_at_a_replica_do_not_wait_for_other_nodes():
+    with doors_of(GroupDoors) as doors, connect(doors.ports["lone"]) as c:
+        doors.lead(1)
+        for name in range(40):
+            c("SUBSCRIBE", name)
+            wait_for("the replica to have the subscription",
+                     lambda name=name: doors.group.ask(2, "PUBSUB", "CHANNELS", name))
+            doors.group.ask(2, "PUBLISH", name, "heard")
+            check_equal(c.read()[-1], b"heard")
+        with connect(doors.group.ports[3]) as other:
+            check(questions(other) < 30, "a question for each message")
 
 
 def test_a_publisher_need_not_wait_for_the_reply_to_subscribe(doors):
@@ -234,20 +256,16 @@ def test_many_fences_cost_a_subscriber_one_question():
     with Cluster(STEADY, coordinators=1, storage=2, gateways=1, shards=2, replicas=1) as cluster:
         cluster.whole()
         with cluster.client("s1", 60) as c, cluster.client("s2", 60) as other:
-            def questions():
-                stats = other("INFO", "commandstats").decode()
-                return int(stats.split("cmdstat_gateway|features:calls=")[1].split(",")[0])
-
             listener = Listener(cluster.ports["g1"], "SUBSCRIBE", "news")
-            before = questions()
-            c.pipeline([("GATEWAY", "FENCE", n) for n in range(1000)] + [("PUBLISH", "news", 0)])
+            before = questions(other)
+            c.pipeline([("GATEWAY", "FENCE", n) for n in range(1, 1000)] + [("PUBLISH", "news", 0)])
             wait_for("the message", lambda: listener.heard, 60)
-            check(questions() - before < 10, "fences without messages are not merged")
+            check(questions(other) - before < 10, "fences without messages are not merged")
             c.pipeline([command for n in range(1, 1000)
                         for command in [("GATEWAY", "FENCE", n), ("PUBLISH", "news", n)]])
             wait_for("all messages", lambda: len(listener.heard) == 1000, 60)
             check_equal(listener.heard, [b"%d" % n for n in range(1000)])
-            check(questions() - before < 500, "a question for each fence")
+            check(questions(other) - before < 500, "a question for each fence")
             c("ACL", "SETUSER", "nobody", "on", ">pw")
             c("AUTH", "nobody", "pw")
             check(c.error("GATEWAY", "FENCE", 1).startswith("NOPERM"), "no right is needed")

@@ -70,6 +70,7 @@ class FakeNode {
   bool knows_within = true;       // false: the script has to answer it
   bool gone = false;              // a proxy takes its connections, and ends them
   std::vector<std::string> seen;  // commands, words joined by blanks
+  int fences = 0;                 // how often GATEWAY FENCE has come
 
  private:
   struct End final : Peer {
@@ -85,6 +86,7 @@ class FakeNode {
           continue;
         }
         if (args[0] == "GATEWAY") {  // as an older version, so the gateway has no others
+          if (args[1] == "FENCE") ++node.fences;
           send("-ERR unknown command 'GATEWAY'\r\n");
           args.clear();
           continue;

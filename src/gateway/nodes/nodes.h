@@ -33,6 +33,13 @@ class Nodes {
     std::function<void()> on_doubt;   // The hub may have restarted unseen.
   };
 
+  // Where a PUBLISH went. A lost fence makes a new way, so that each publisher sends another.
+  struct MessageWay {
+    const GatewayNode* node = nullptr;
+    uint64_t lost_fences = 0;
+    bool operator==(const MessageWay&) const = default;
+  };
+
   // All references outlive the object. `name` is what the gateway is called in TAG.
   Nodes(Reactor& reactor, Net& net, const Options& options, std::string name, Hooks hooks);
 
@@ -40,8 +47,8 @@ class Nodes {
   Topology topology;
   const std::string tag_name;
   WriteSeries series;
-  GatewayNode* published_at = nullptr;  // where the last PUBLISH of any client went
-  std::vector<FoundKey> found_keys;     // a buffer that one command at a time uses
+  MessageWay published_at;           // where the last PUBLISH of any client went
+  std::vector<FoundKey> found_keys;  // a buffer that one command at a time uses
 
   Clock& clock() const { return context.reactor.clock(); }
   const Options& options() const { return context.options; }

@@ -40,6 +40,7 @@ struct GatewayNode {
   SlotId first_slot = 0;       // of those that it serves
   int64_t retired_ns = 0;      // since when it serves none, with commands on its connections
   int64_t unreachable_ns = 0;  // when a subscriber last tried it; 0: the last attempt succeeded
+  uint64_t lost_fences = 0;    // how often GATEWAY FENCE may not have reached it
   struct Links {
     std::vector<std::unique_ptr<Backend>> shared;
     std::unique_ptr<LinkPool> pool;

@@ -146,25 +146,21 @@ inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
   return *detour;
 }
 
-// A message that takes a new way waits for those before it, because their node may yet refuse them.
-bool Delivery::may_publish(SlotId slot) {
-  const std::pair<const GatewayNode*, SlotId> way(nodes_.topology.owner(slot), slot);
-  if (way_of_messages_.first != nullptr && way != way_of_messages_ && !is_alone()) return false;
-  way_of_messages_ = way;
-  return true;
-}
-
 // Subscribers must not get this message before those that were published at another node.
 void Delivery::fence(Backend& backend, GatewayNode& node) {
-  const GatewayNode* of_client = std::exchange(published_at_, &node);
-  GatewayNode* const of_any = std::exchange(nodes_.published_at, &node);
-  const auto differs = [&node](const GatewayNode* last) { return last && last != &node; };
+  const Nodes::MessageWay way{&node, node.lost_fences};
+  const auto of_client = std::exchange(published_at_, way);
+  const auto of_any = std::exchange(nodes_.published_at, way);
+  const auto differs = [&way](const Nodes::MessageWay& last) { return last.node && last != way; };
   if ((differs(of_client) || differs(of_any)) && nodes_.are_holdfast()) {
     const std::string now_us = std::to_string(nodes_.clock().wall_us());
     // If this client may not publish, the next one has to announce the change.
     backend.ask(encode_command({"GATEWAY", "FENCE", now_us}),
-                [&nodes = nodes_, of_any](std::string_view reply) {
-                  if (reply.starts_with("-NOPERM")) nodes.published_at = of_any;
+                [&nodes = nodes_, &node, of_any](std::string_view reply) {
+                  if (reply.starts_with("-NOPERM") || reply.starts_with("-WRONGPASS")) {
+                    nodes.published_at = of_any;
+                  }
+                  if (reply.empty()) ++node.lost_fences;
                 });
   }
 }

@@ -63,8 +63,6 @@ class Delivery final : public ReplySink {
   }
   // `slot` is -1 for several. `roams`: the command may use the keys of any slot.
   bool keeps_order(int slot, bool roams) { return !(roams || roams_) || keeps_slot(slot, roams); }
-  // Whether a request that has a message and no keys may be sent now.
-  bool may_publish(SlotId slot);
   bool has_room(GatewayNode* node, size_t bytes);
   void relieve() {
     throttled_ = false;
@@ -162,8 +160,7 @@ class Delivery final : public ReplySink {
   bool detours_ = false;
   std::map<const GatewayNode*, Backend*> detour_;
   const Backend* last_sent_ = nullptr;
-  const GatewayNode* published_at_ = nullptr;
-  std::pair<const GatewayNode*, SlotId> way_of_messages_;  // of the last one without keys
+  Nodes::MessageWay published_at_;
 };
 
 }  // namespace holdfast

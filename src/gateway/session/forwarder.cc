@@ -102,7 +102,6 @@ bool Forwarder::to_slot(SlotId slot, bool keyed, const ClientRequest& request) {
                                      ? node_of_device(topology, request.args[plan.key])
                                      : nullptr;
   GatewayNode* const node = of_device != nullptr ? of_device : topology.owner(slot);
-  if (plan.publishes && !delivery_.may_publish(slot)) return false;
   if (!(waits ? delivery_.is_alone() : delivery_.has_room(node, request.raw.size()))) return false;
   NodeCall& call = delivery_.take_call();
   if (of_device != nullptr) call.hint = of_device->address;

@@ -154,10 +154,8 @@ bool QueuedTransaction::may_execute() {
   if (spans() && !delivery_.is_alone()) return false;
   const bool roams = queue_.roams || nodes_.options().gateway_ordered;
   if (!delivery_.keeps_order(queue_.slot, roams)) return false;
-  if (queue_.slot < 0) {
-    return !queue_.publishes || delivery_.may_publish(nodes_.topology.any_slot());
-  }
-  return delivery_.has_room(nodes_.topology.owner(static_cast<SlotId>(queue_.slot)),
+  return queue_.slot < 0 ||
+         delivery_.has_room(nodes_.topology.owner(static_cast<SlotId>(queue_.slot)),
                             queue_.bytes.size());
 }
 

@@ -318,7 +318,7 @@ void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
   if (link.state == Link::State::kGreeting) {
     open(link);
   } else if (link.state == Link::State::kOpen) {
-    set_fence(link, time_us);
+    if (time_us != 0) set_fence(link, time_us);
     if (served != link.serves) nodes_.refresh_map();
   }
   look();

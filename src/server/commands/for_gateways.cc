@@ -69,7 +69,7 @@ void gateway_listen(CommandContext& c) {
 // It makes work for all subscribers, so it needs the right to PUBLISH, on whatever channel.
 void gateway_fence(CommandContext& c) {
   int64_t time_us = 0;
-  if (lacks_login(c) || !c.integer_between(2, 0, INT64_MAX, &time_us)) return;
+  if (lacks_login(c) || !c.integer_between(2, 1, INT64_MAX, &time_us)) return;
   const std::string_view publish[] = {"publish"};
   if (!c.client.user->check(*c.server.commands().find(publish[0]), publish).allowed()) {
     return c.fail("NOPERM GATEWAY FENCE needs the right to PUBLISH");

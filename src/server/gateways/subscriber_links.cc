@@ -4,23 +4,20 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "resp/client_conn.h"
 
 namespace holdfast {
 
 void SubscriberLinks::add(ClientConn& client) {
   look();
-  if (!std::exchange(client.listens_everywhere, true)) {
-    ids_.push_back(client.id());
-    if (!told_.serves) new_ids_.push_back(client.id());
-  }
+  client.listens_everywhere = true;
+  links_[client.id()] = idle_messages_;
   tell(client, 0);
 }
 
 void SubscriberLinks::look() {
-  const auto is_gone = [this](uint64_t id) { return clients_.find(id) == nullptr; };
-  std::erase_if(ids_, is_gone);
-  std::erase_if(new_ids_, is_gone);
+  std::erase_if(links_, [this](const auto& link) { return clients_.find(link.first) == nullptr; });
   if (source_() != told_) tell_all();
 }
 
@@ -29,24 +26,21 @@ void SubscriberLinks::every_100ms() {
   look();
 }
 
-// Links that come later learn of the message from their first push. A new link has had that push,
-// but may not have subscribed yet, so it gets another.
-void SubscriberLinks::note_idle_message(const ClientConn& publisher) {
+void SubscriberLinks::note_idle_message() {
   served_until_ns_ = clients_.clock().mono_ns();
-  for (const uint64_t id : std::exchange(new_ids_, {})) {
-    ClientConn* client = clients_.find(id);
-    if (client != nullptr && client != &publisher && !client->closing()) tell(*client, 0);
-  }
+  ++idle_messages_;
+}
+
+void SubscriberLinks::before_request(ClientConn& link) {
+  HF_ASSERT(link.listens_everywhere);
+  if (std::exchange(links_[link.id()], idle_messages_) != idle_messages_) tell(link, 0);
 }
 
 void SubscriberLinks::tell_all(int64_t time_us, const ClientConn* except) {
   if (told_.serves) served_until_ns_ = clients_.clock().mono_ns();
   told_ = source_();
-  if (told_.serves) {
-    new_ids_.clear();
-    ticks_to_wait_ = 0;
-  }
-  for (const uint64_t id : ids_) {
+  if (told_.serves) ticks_to_wait_ = 0;
+  for (const auto& [id, known] : links_) {
     ClientConn* client = clients_.find(id);
     if (client != nullptr && client != except && !client->closing()) tell(*client, time_us);
   }

@@ -9,8 +9,8 @@
 //
 // IDLE_MS is 0 while the node serves slots. Otherwise it is the time since the node last served or
 // published, or -1 if it has done neither.
-// TIME_US is the time of the change by the wall clock. The addresses are those of the other nodes.
-// gateway/session/subscriber.h says what is made of that.
+// TIME_US is the time of the change by the wall clock, or 0 if the source has not changed. The
+// addresses are those of the other nodes. gateway/session/subscriber.h says what is made of that.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -18,6 +18,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -47,9 +48,12 @@ class SubscriberLinks {
   void fence(int64_t time_us) { fence_us_ = std::max(fence_us_.value_or(0), time_us); }
   // The publisher is left out, because it may be in the middle of a reply.
   void before_message(const ClientConn& publisher) {
-    if (!told_.serves) note_idle_message(publisher);
+    if (!told_.serves) note_idle_message();
     if (fence_us_) tell_all(*std::exchange(fence_us_, {}), &publisher);
   }
+  // A gateway does not wait long for an idle node, so its client may count as subscribed already.
+  // The link is therefore told if this node has published since its last request.
+  void before_request(ClientConn& link);
   // The node has just started and serves nothing, so subscribers may not have come back to it yet.
   bool awaits_links() const { return ticks_to_wait_ > 0 && !source_().serves; }
   void every_100ms();
@@ -57,7 +61,7 @@ class SubscriberLinks {
  private:
   // Tells all if something has changed unannounced.
   void look();
-  void note_idle_message(const ClientConn& publisher);
+  void note_idle_message();
   void tell_all(int64_t time_us, const ClientConn* except);
   void tell(ClientConn& client, int64_t time_us) const;
 
@@ -67,9 +71,9 @@ class SubscriberLinks {
   int ticks_to_wait_ = 10;
   Source told_;
   std::optional<int64_t> served_until_ns_;
-  std::optional<int64_t> fence_us_;  // of a fence that is still to be told
-  std::vector<uint64_t> ids_;
-  std::vector<uint64_t> new_ids_;  // of links that have come since an idle node's last message
+  std::optional<int64_t> fence_us_;     // of a fence that is still to be told
+  uint64_t idle_messages_ = 0;          // how many were published while the node served nothing
+  std::map<uint64_t, uint64_t> links_;  // for each client's id, how many of those it knows of
 };
 
 }  // namespace holdfast

@@ -192,18 +192,26 @@ TEST_CASE("gateway: a transaction that is refused only at its EXEC is sent again
   CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"));
 }
 
-TEST_CASE("gateway: all messages go through one primary that is up") {
+TEST_CASE("gateway: all messages go through one primary that is up, and keep their order") {
   World w;
   auto client = w.client();
   const std::string channel = key_of('b', 1);
+  w.a.set_script([](const std::vector<std::string>&) { return std::string(); });
   client->send(encoded({"PUBLISH", channel, "x"}));
-  CHECK(w.gets(*client, "+a PUBLISH " + channel + "\r\n"));
+  REQUIRE(w.sim.run_until([&] { return !w.a.seen.empty(); }));
   ClusterMap map = w.gateway->topology().map();
   map.nodes[0].state = NodeState::kDown;
   w.gateway->set_map(std::move(map));
-  client->received.clear();
   client->send(encoded({"PUBLISH", channel, "x"}));
-  CHECK(w.gets(*client, "+b PUBLISH " + channel + "\r\n"));
+  w.sim.run_for(50);
+  CHECK(w.b.seen.empty());
+  // The first connection to the new node fails, and its fence is lost with it.
+  w.b.cut(true);
+  w.a.set_script(named("a"));
+  w.sim.run_for(50);
+  w.b.open();
+  CHECK(w.gets(*client, "+a PUBLISH " + channel + "\r\n+b PUBLISH " + channel + "\r\n"));
+  CHECK(w.b.fences == 1);
 }
 
 TEST_CASE("gateway: INFO tells what its nodes say is wrong, and who says nothing") {
