@@ -187,7 +187,7 @@ bool Index::amend_row(const IndexedKey& entry, const Object& object) {
 
 // A path may go through a whole document, however little it finds.
 std::string Index::read_fields(const Object& object) {
-  std::string fault = read_row(definition_->fields, object, values_);
+  std::string fault = read_row(definition_->fields, object, row_room(), values_);
   for (const FieldValues& values : values_) step_bytes_ += values.bytes;
   if (object.type() == ObjectType::kDocument)
     step_bytes_ += document_root(object.collection()).bytes();
@@ -212,7 +212,7 @@ void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) 
   }
   if (fault.empty()) {
     open_->recognize(*entry, values_);
-    fault = count_terms(*definition_, values_);
+    fault = count_terms(*definition_, row_room(), values_);
   }
   open_->add(entry, key.slot, expiry_of(object),
              std::span(values_).first(fault.empty() ? values_.size() : 0));

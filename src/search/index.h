@@ -47,7 +47,8 @@ struct ColdReader {
 // because one small write may add to a thousand indexes, and a build needs no write at all.
 struct Headroom {
   uint64_t bytes = UINT64_MAX;
-  bool stops_builds = false;  // Indexes that are complete still take in their changes.
+  bool stops_builds = false;      // Indexes that are complete still take in their changes.
+  size_t row_room = kMaxRowRoom;  // A key that needs more is left out.
 
   bool is_spent() const { return bytes == 0; }
   void take(uint64_t taken) { bytes -= std::min(bytes, taken); }
@@ -115,6 +116,7 @@ class Index {
   std::optional<Window> next_window(RowPlace* place, size_t most) const;
   const std::vector<std::shared_ptr<Segment>>& segments() const { return segments_; }
   const Failure& last_failure() const { return last_failure_; }
+  size_t row_room() const { return headroom_.row_room; }
   size_t memory() const;
   // True only the first time, so that the log has one piece of advice for an index.
   bool takes_advice() { return !std::exchange(is_advised_, true); }

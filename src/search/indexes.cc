@@ -1,9 +1,12 @@
 // See indexes.h.
 #include "search/indexes.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/log.h"
+#include "base/text/quoted.h"
 
 namespace holdfast::search {
 
@@ -87,6 +90,26 @@ bool Indexes::work() {
   if (dropped_.empty()) return take_turns(&worked_last_, [](Index& index) { return index.work(); });
   if (!dropped_.back()->free_some()) dropped_.pop_back();
   return true;
+}
+
+void Indexes::describe_left_out(size_t most, std::vector<std::string>* notes) const {
+  constexpr size_t kNamedKeys = 5, kNameBytes = 64;
+  for (const auto& [name, index] : by_name_) {
+    if (notes->size() >= most) return;
+    std::string keys;
+    size_t count = 0;
+    for (const auto& segment : index->segments()) {
+      const Rows& rows = segment->broken();
+      for (size_t i = 0; i < rows.size() && count + i < kNamedKeys; ++i) {
+        keys += (keys.empty() ? "" : ", ") + quoted(segment->key(rows[i])->name(), kNameBytes);
+      }
+      count += rows.size();
+    }
+    if (count == 0) continue;
+    if (count > kNamedKeys) keys += fmt::format(" and {} more", count - kNamedKeys);
+    notes->push_back(fmt::format("the index {} has left out {}; FT.INFO gives the last reason",
+                                 quoted(name, kNameBytes), keys));
+  }
 }
 
 size_t Indexes::memory() const {

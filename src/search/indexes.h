@@ -44,6 +44,8 @@ class Indexes final : private KeyWatcher {
   bool work();
   void free_dropped() { dropped_.clear(); }  // at once, and not in the steps of work()
   size_t memory() const;
+  // Adds a sentence for each index that has left keys out, until there are `most`.
+  void describe_left_out(size_t most, std::vector<std::string>* notes) const;
   // How far a pass of compaction (slabs.h) has come.
   struct Compacted {
     std::string index;

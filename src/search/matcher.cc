@@ -50,7 +50,7 @@ Matcher::Matcher(Index& index, const Window& window, const SlotSet* slots, Expan
 
 Rows Matcher::matches(const Node& node) const {
   Rows rows = select(node, nullptr);
-  const bool all_count = segment_.living() - segment_.broken() == segment_.size() &&
+  const bool all_count = segment_.living() - segment_.broken().size() == segment_.size() &&
                          (slots_ == nullptr || segment_.is_within(*slots_));
   if (!all_count) std::erase_if(rows, [this](Row row) { return !counts(row); });
   return rows;
@@ -248,7 +248,7 @@ Rows Matcher::select_near(const Node& node, const Rows* within) const {
 
 void Matcher::count(const Query& query, Statistics* statistics) const {
   if (end_ - first_ == segment_.size() && (slots_ == nullptr || segment_.is_within(*slots_))) {
-    statistics->documents += segment_.living() - segment_.broken();
+    statistics->documents += segment_.living() - segment_.broken().size();
     statistics->words += segment_.shown_words();
   } else {
     for (const Row row : matches({Node::kAll})) {

@@ -160,23 +160,45 @@ Clause QueryLeaves::tags() {
 
 // Only | and } end a tag, and only a star at its beginning or end has a meaning.
 Node QueryLeaves::tag(const Field* field) {
-  const auto normal = [field](std::string_view text) {
-    return field != nullptr && field->case_sensitive ? std::string(trimmed(text))
-                                                     : folded_term(trimmed(text));
+  const auto in_its_case = [field](std::string_view text) {
+    return field != nullptr && field->case_sensitive ? std::string(text) : folded_term(text);
   };
+  const auto normal = [&](std::string_view text) { return in_its_case(trimmed(text)); };
   const auto exactly = [&](std::string_view text) {
     return trimmed(text).empty() ? empty_value(field) : leaf(Node::kTerm, normal(text));
   };
-  if (in_.take("\"")) return exactly(without_escapes(in_.quoted('"')));
-  if (in_.take_apostrophes("'", true)) return exactly(without_escapes(in_.quoted('\'')));
+  in_.peek();
   if (take_wildcards(true)) return leaf(Node::kPattern, as_pattern(normal(wildcards(true)), "["));
   const bool open_begin = in_.take("*");
+  if (const std::optional<std::string> text = quoted_tag(open_begin)) {
+    const bool ends_open = in_.take("*");
+    return open_begin || ends_open ? pattern(open_begin, in_its_case(*text), ends_open)
+                                   : exactly(*text);
+  }
   const bool is_parameter = !options_.parameters.empty() && in_.take("$");
   const std::string_view raw = is_parameter ? in_.parameter() : plain_tag();
   const bool open_end = in_.take("*");
   if (trimmed(raw).empty() && !open_begin && (open_end || !is_parameter)) in_.fail();
   const std::string text = is_parameter ? std::string(raw) : without_escapes(raw);
   return open_begin || open_end ? pattern(open_begin, normal(text), open_end) : exactly(text);
+}
+
+// Only a double quote at the very beginning must be closed. Another quote counts only if its
+// partner ends the tag, so 'tis and *"x"y stay as they are.
+std::optional<std::string> QueryLeaves::quoted_tag(bool follows_star) {
+  if (!follows_star && in_.take("\"")) return without_escapes(in_.quoted('"'));
+  const char quote = in_.peek();
+  if (quote != '"' && quote != '\'') return std::nullopt;
+  const size_t begin = in_.offset();
+  in_.take({&quote, 1});
+  const std::string_view raw =
+      in_.until([quote](char c) { return c == quote || (quote == '\'' && c == '}'); });
+  const bool is_closed = in_.take_exactly({&quote, 1});
+  const size_t end = in_.offset();
+  in_.take("*");
+  const bool ends_tag = is_closed && is_among(in_.peek(), "|}");
+  in_.go_back(ends_tag ? end : begin);
+  return ends_tag ? std::optional(without_escapes(raw)) : std::nullopt;
 }
 
 std::string_view QueryLeaves::plain_tag() {

@@ -47,6 +47,7 @@ class QueryLeaves {
   bool ends_words() const;
   std::string_view plain_text();
   Node tag(const Field* field);
+  std::optional<std::string> quoted_tag(bool follows_star);
   std::string_view plain_tag();
   Node range(double low, double high);
   Node circle(const GeoPoint& center);

@@ -12,36 +12,21 @@
 namespace holdfast::search {
 namespace {
 
-constexpr size_t kMostRowBytes = 16 << 20;
 constexpr size_t kSortedBytes = 1024;
-constexpr size_t kMostRowTerms = 1 << 20, kMostDifferentTerms = 1 << 17;
+// What a term takes while its row is made: each time it occurs, and the first time. A word also has
+// a stem.
+constexpr size_t kBytesOfUse = 16, kBytesOfNewTag = 128, kBytesOfNewWord = 192;
 
-// Counts the words and tags of a row. Each function says false if there are too many.
-class TermCount {
- public:
-  bool add(std::string_view term) {
-    different_.insert(std::hash<std::string_view>()(term));
-    return ++count_ <= kMostRowTerms && different_.size() <= kMostDifferentTerms;
-  }
-  bool add(const Field& field, std::string_view language, const FieldValues& values) {
-    bool fits = true;
-    const auto add_one = [&](std::string_view term) { return fits = add(term); };
-    for (size_t i = 0; i < values.strings.size() && fits && !field.no_index; ++i) {
-      field.type == Field::kTag ? visit_tags(field, values.strings[i], add_one)
-                                : visit_words(values.strings[i], language, add_one);
-    }
-    return fits;
-  }
-
- private:
-  size_t count_ = 0;
-  std::unordered_set<size_t> different_;
-};
+std::string too_large_for(size_t room) {
+  return "it needs more than " + std::to_string(room >> 20) + " MiB in the index: " +
+         (room < kMaxRowRoom ? "raise memory.limit and write it again, or " : "") +
+         "spread it over several keys";
+}
 
 // Counts a value that is about to be kept. False: the row has no room for it.
 bool count_value(size_t bytes, FieldValues* values) {
   values->bytes += sizeof(std::string) + bytes;
-  return values->bytes <= kMostRowBytes;
+  return values->bytes <= values->room;
 }
 
 // "longitude,latitude", or the same with a space.
@@ -121,8 +106,7 @@ std::string wrong_value(const Field& field) {
   return "the field " + shown(field.name) + " is not " + wanted;
 }
 
-}  // namespace
-
+// Returns why the object cannot be indexed; empty if it can.
 std::string read_values(const Field& field, const Object& object, json::Budget& budget,
                         FieldValues* values) {
   values->present = values->is_plain = false;
@@ -151,27 +135,45 @@ std::string read_values(const Field& field, const Object& object, json::Budget& 
   return sound ? std::string() : wrong_value(field);
 }
 
-std::string read_row(std::span<const Field> fields, const Object& object,
+}  // namespace
+
+std::string read_row(std::span<const Field> fields, const Object& object, size_t room,
                      std::span<FieldValues> values) {
   size_t bytes = 0;
   json::Budget budget;
   for (size_t i = 0; i < fields.size(); ++i) {
+    values[i].room = room - bytes;
     std::string fault = read_values(fields[i], object, budget, &values[i]);
     bytes += values[i].bytes;
-    if (bytes > kMostRowBytes) return "it has more than 16 MiB to index";
+    if (bytes > room) return too_large_for(room);
     if (!fault.empty()) return fault;
   }
   return {};
 }
 
-std::string count_terms(const Definition& index, std::span<const FieldValues> values) {
-  size_t most = 0;  // Each term takes a byte.
-  for (const FieldValues& each : values) most += each.known_words.value_or(each.bytes);
-  if (most <= kMostDifferentTerms) return {};
-  TermCount terms;
+std::string count_terms(const Definition& index, size_t room, std::span<const FieldValues> values) {
+  size_t bytes = 0, most_terms = 0;  // Each term takes a byte of the text.
+  for (const FieldValues& each : values) {
+    bytes += each.bytes;
+    most_terms += each.known_words.value_or(each.bytes);
+  }
+  if (bytes + most_terms * (kBytesOfUse + kBytesOfNewWord) <= room) return {};
+  std::unordered_set<size_t> seen;
   for (size_t i = 0; i < values.size(); ++i) {
-    if (terms.add(index.fields[i], index.language, values[i])) continue;
-    return "it has more than 1,048,576 words and tags, or 131,072 different ones";
+    const Field& field = index.fields[i];
+    if (field.no_index) continue;
+    const bool has_tags = field.type == Field::kTag;
+    const auto add = [&](std::string_view term) {
+      if (seen.insert(std::hash<std::string_view>()(term)).second) {
+        bytes += has_tags ? kBytesOfNewTag : kBytesOfNewWord;
+      }
+      bytes += kBytesOfUse;
+      return bytes <= room;
+    };
+    for (const std::string& text : values[i].strings) {
+      has_tags ? visit_tags(field, text, add) : visit_words(text, index.language, add);
+      if (bytes > room) return too_large_for(room);
+    }
   }
   return {};
 }

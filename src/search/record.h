@@ -17,12 +17,17 @@
 
 namespace holdfast::search {
 
+// A row is made in one step, and can take forty times the memory of its text. So that memory has a
+// bound between these two, which depends on memory.limit. The larger is about a second of work.
+inline constexpr size_t kMinRowRoom = 56 << 20, kMaxRowRoom = 96 << 20;
+
 // A document may have several values for one field.
 struct FieldValues {
   bool present = false;
   // The field is one string or number. An array, a boolean or null is not.
   bool is_plain = false;
-  size_t bytes = 0;  // of all its values, also of those that were too many to be kept
+  size_t bytes = 0;           // of all its values, also of those that were too many to be kept
+  size_t room = kMaxRowRoom;  // No values are kept beyond so many bytes.
   std::vector<std::string> strings;
   std::vector<double> numbers;  // of places: longitude and latitude, in turn
   std::vector<float> vectors;   // one after the other, prepared for distance()
@@ -31,15 +36,11 @@ struct FieldValues {
   std::optional<size_t> known_words;  // with stop words, if the key's last row has this very text
 };
 
-// Returns why the object cannot be indexed; empty if it can.
-std::string read_values(const Field& field, const Object& object, json::Budget& budget,
-                        FieldValues* values);
 // read_row() reads all fields of a key, and count_terms() counts their terms. Each returns why the
-// key cannot be indexed; empty if it can. A row has limits because it is made in one step, and can
-// take a hundred times the memory of its text.
-std::string read_row(std::span<const Field> fields, const Object& object,
+// key cannot be indexed in `room` bytes; empty if it can.
+std::string read_row(std::span<const Field> fields, const Object& object, size_t room,
                      std::span<FieldValues> values);
-std::string count_terms(const Definition& index, std::span<const FieldValues> values);
+std::string count_terms(const Definition& index, size_t room, std::span<const FieldValues> values);
 
 // Of the nearest of the object's vectors in that field; NaN if it has none.
 float distance_of(const Field& field, const Object& object, std::span<const float> vector);

@@ -63,6 +63,8 @@ Result<Request> Request::parse(Words words) {
       request.no_content = true;
     } else if (in.take("WITHSCORES")) {
       request.with_scores = true;
+    } else if (in.take("WITHSORTKEYS")) {
+      request.sort_keys_at.push_back(words.size() - in.left() - 1);
     } else if (in.take("NOSTOPWORDS")) {
       request.options.no_stop_words = true;
     } else if (in.take("INFIELDS")) {
@@ -84,7 +86,7 @@ Result<Request> Request::parse(Words words) {
       request.count = in.count();
     } else if (!in.take("WITHCOUNT") && !request.take_common_option(in)) {
       in.refuse_next({"HIGHLIGHT", "SUMMARIZE", "INKEYS", "SLOP", "INORDER", "LANGUAGE", "EXPANDER",
-                      "EXPLAINSCORE", "PAYLOAD", "WITHPAYLOADS", "WITHSORTKEYS"});
+                      "EXPLAINSCORE", "PAYLOAD", "WITHPAYLOADS"});
     }
   }
   if (request.has_other_scorer) in.fail(std::string(kOtherScorer));

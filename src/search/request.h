@@ -40,6 +40,9 @@ struct Request {
 
   bool has_other_scorer = false;
   bool with_scores = false;
+  // Where WITHSORTKEYS stands among the words. A gateway leaves it out, because release 0.2.0
+  // refuses it, and every node sends the ranks anyway.
+  std::vector<size_t> sort_keys_at;
   bool no_content = false;
   bool whole_content = true;
   bool with_distance = true;       // also if `returned` does not name it

@@ -181,13 +181,22 @@ std::optional<PageBounds> PageBounds::decode(std::string_view bytes) {
   return bounds;
 }
 
-std::string RowsWish::encode() const { return encoded(kWishFields, *this); }
+// Release 0.2.0 takes no further field, so orders_untyped travels as the lowest bit of the offset.
+// Such a node then sends one more row, and such a gateway never sets the bit.
+std::string RowsWish::encode() const {
+  HF_ASSERT(offset % 2 == 0);
+  RowsWish sent = *this;
+  if (orders_untyped) ++sent.offset;
+  return encoded(kWishFields, sent);
+}
 
 std::optional<RowsWish> RowsWish::decode(std::string_view bytes) {
   RowsWish wish;
   if (!decode_into(bytes, kWishFields, wish) || wish.start.size() > kMostStartBytes) {
     return std::nullopt;
   }
+  wish.orders_untyped = wish.offset % 2 == 1;
+  wish.offset -= wish.offset % 2;
   return wish;
 }
 

@@ -177,6 +177,8 @@ Results Search::finish() {
   Results results = scan_.empty_results();
   results.order = order_;
   results.total = total_;
+  results.is_by_text =
+      sort_field_ && scan_.definition().fields[*sort_field_].type != Field::kNumeric;
   contents_.resize(chosen_.size());
   for (size_t i = 0; i < chosen_.size(); ++i) {
     results.hits.push_back(
@@ -197,8 +199,8 @@ IndexFacts facts_of(const Source& source) {
       facts.terms += segment->field(i).terms.size();
     }
     if (source.slots == nullptr || segment->is_within(*source.slots)) {
-      facts.documents += segment->living() - segment->broken();
-      facts.failures += segment->broken();
+      facts.documents += segment->living() - segment->broken().size();
+      facts.failures += segment->broken().size();
       continue;
     }
     for (Row row = 0; row < static_cast<Row>(segment->size()); ++row) {

@@ -47,7 +47,7 @@ void Segment::add(IndexedKey* key, SlotId slot, const Expiry& expiry,
   slots_.push_back(slot);
   all_slots_.set(slot);
   ++living_;
-  if (values.empty()) ++broken_;
+  if (values.empty()) broken_.push_back(row);
   bytes_ += sizeof(*key) + key->size + sizeof keys_[0] + sizeof slot;
   set_expiry(row, expiry);
   const FieldValues none;
@@ -296,7 +296,7 @@ void Segment::kill(Row row) {
   if (const auto dead = dead_keys_.lock()) dead->emplace(row, keys_[row]->name());
   keys_[row] = nullptr;
   --living_;
-  if (!shown_[row]) --broken_;
+  if (!shown_[row]) broken_.erase(std::ranges::lower_bound(broken_, row));
   shown_words_ -= words(row);
   shown_[row] = false;
   const auto large = std::ranges::lower_bound(large_rows_, row, {}, &LargeRow::row);

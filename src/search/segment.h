@@ -102,7 +102,7 @@ class Segment {
   uint64_t number() const { return number_; }  // newer segments have higher ones
   size_t size() const { return keys_.size(); }
   size_t living() const { return living_; }
-  size_t broken() const { return broken_; }                                 // of the living
+  const Rows& broken() const { return broken_; }                            // of the living
   size_t memory() const { return bytes_ + vector_bytes_ + sizeof(*this); }  // an estimate
   size_t dead_memory() const;  // the part of that which dead rows take
   size_t vector_memory() const { return vector_bytes_; }
@@ -158,7 +158,8 @@ class Segment {
   std::vector<uint32_t> by_term_;
   SlotSet all_slots_;
   int64_t soonest_ms_ = INT64_MAX;  // No living row is due before this.
-  size_t living_ = 0, broken_ = 0, bytes_ = 0, vector_bytes_ = 0;
+  Rows broken_;
+  size_t living_ = 0, bytes_ = 0, vector_bytes_ = 0;
   uint64_t shown_words_ = 0;
   // The rows that have added much to bytes_, in order. All others count as equal in size.
   struct LargeRow {

@@ -135,12 +135,34 @@ def check_types(c):
                               index="h"), [1, [b"user", b"1234567890123456789"]])
     check_equal(aggregate(c, "GROUPBY 1 @n REDUCE COUNT 0 AS c", index="h"),
                 [1, [b"n", b"10", b"c", b"2"]])
-    check_equal(c.error("FT.AGGREGATE", "h", "*", "FILTER", "@typo"),
-                "Property `typo` not loaded nor in schema")
     c("FT.CREATE", "j", *"ON JSON PREFIX 1 j: SCHEMA $.paid AS paid TAG".split())
     for i, paid in enumerate([True, False]):
         c("JSON.SET", f"j:{i}", "$", json.dumps({"paid": paid}))
     check_equal(aggregate(c, "FILTER @paid", index="j"), [1, [b"paid", b"1"]])
+
+
+def check_booleans(c):
+    for test in "@paid!='true'", "'false'==@paid", "@paid==$no", "@paid==0", "@paid<'true'":
+        check_equal(aggregate(c, "PARAMS 2 no false FILTER", test, index="j"),
+                    [1, [b"paid", b"0"]], test)
+
+
+def check_fields_outside_the_index(c):
+    def column(steps, name="price"):
+        return b" ".join(row[name] for row in rows_of(aggregate(c, steps, index="o"))).decode()
+
+    c("FT.CREATE", "o", "PREFIX", 1, "o:", "SCHEMA", "code", "TAG")
+    for price in "100", "30.50", "025", *"123456789":
+        c("HSET", f"o:{price}", "price", price, "code", price, "cost", 20, "day", "2023-05-01")
+    for steps in ("", "LOAD 1 @price", "GROUPBY 1 @price", "APPLY @price AS price",
+                  "GROUPBY 1 @code REDUCE FIRST_VALUE 1 @price AS price"):
+        check_equal(column(f"{steps} SORTBY 2 @price DESC MAX 3"), "100 30.50 025", steps)
+    for test in "@price>@cost", "@price>='25'":
+        check_equal(column(f"FILTER {test} SORTBY 1 @price"), "025 30.50 100", test)
+    check_equal(column("GROUPBY 0 REDUCE FIRST_VALUE 4 @price BY @price DESC AS price"), "100")
+    check_equal(column("FILTER @price=='25'||@day>'2024'"), "")
+    check_equal(column("SORTBY 2 @code DESC MAX 3", "code"), "9 8 7", "a tag is a text")
+    check_equal(column("FILTER !exists(@deleted) GROUPBY 0 REDUCE COUNT 0 AS n", "n"), "12")
 
 
 def check_reducers(c, database):
@@ -189,7 +211,43 @@ def test_answers_equal_those_of_sqlite():
                 check_against_sqlite(c, database, range(150))
                 check_reducers(c, database)
                 check_types(c)
+                check_booleans(c)
+                check_fields_outside_the_index(c)
                 check_cursors(c)
+
+
+def check_results_that_are_no_numbers(c):
+    steps = "APPLY sqrt(@n) AS x", "GROUPBY 1 @x REDUCE COUNT 0 AS keys", "SORTBY 3 @x DESC @keys"
+    check_equal([(row.get("x"), row["keys"]) for row in rows_of(aggregate(c, *steps))],
+                [(b"1.58113883008", b"1"), (b"0", b"1"), (None, b"1"), (b"nan", b"6")])
+    steps = "APPLY @n/0 AS x", "GROUPBY 0 REDUCE SUM 1 @x AS sum REDUCE MAX 1 @x AS most"
+    check_equal(rows_of(aggregate(c, *steps)), [{"sum": b"nan", "most": b"inf"}])
+
+
+def check_sort_keys(c):
+    def found(options):
+        return c("FT.SEARCH", "i", "*", "WITHSORTKEYS", *options.split())[1:]
+
+    check_equal(found("NOCONTENT SORTBY n LIMIT 5 9"),
+                [b"k1", b"#-1", b"zero", b"#0", b"half", b"#2.5", b"none", None])
+    check_equal(found("SORTBY t DESC RETURN 1 t WITHSORTKEYS LIMIT 0 1"),
+                [b"half", b"$word", [b"t", b"Word"]])
+    check_equal(found("NOCONTENT SORTBY t LIMIT 0 1"), [b"zero", b"$"])
+    check_equal(found("NOCONTENT SORTBY n LIMIT 6 1"), [b"zero", b"#0"])
+    check_equal(found("NOCONTENT LIMIT 0 1"), [b"half", None])
+    check_equal(found("RETURN 1 WITHSORTKEYS SORTBY n LIMIT 0 99")[:3], [b"k6", b"#-6", []])
+
+
+def test_nan_and_sort_keys():
+    with both_shapes() as ports:
+        for port in ports:
+            with Client(port) as c:
+                c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC", "t", "TEXT", "INDEXEMPTY", "SORTABLE")
+                send_all(c, [("HSET", f"k{n}", "n", -n) for n in range(1, 7)] + [
+                    ("HSET", "zero", "n", 0, "t", ""), ("HSET", "half", "n", 2.5, "t", "Word"),
+                    ("HSET", "none", "other", 1)])
+                check_results_that_are_no_numbers(c)
+                check_sort_keys(c)
 
 
 def test_functions():
@@ -208,12 +266,23 @@ def test_functions():
                 "year(@t)": "2024", "floor(geodistance(@p, 15.087269, 37.502669))": "166274",
                 "geodistance('1,2', '1,2')": "0", "split(@s)": ["Grüße".encode(), b"a", b"b"],
                 "geodistance('1 , 2', '1 2')": "0", "sqrt(-1) == NULL": "1", "@t != NULL": "1",
-                "year(1e300)": None, "sqrt(-1)": None}.items():
+                "year(1e300)": None, "sqrt(-1)": "nan", "(-4)^0.5": "nan", "-abs(0/0) + 1": "nan",
+                "0/0 + @none": None, "sqrt(@s)": None, "0/0 < 1": None, "+inf": "inf",
+                "@t < +inf": "1", "2 * +3 - +1": "5", "+'7'": "7"}.items():
             got = rows_of(aggregate(c, ("APPLY", expression, "AS", "x")))[0]["x"]
             check_equal(got.decode() if isinstance(got, bytes) else got, wanted, expression)
         for steps in ("APPLY substr(@s) AS x", "APPLY nothing(1) AS x", "FILTER $none", "SHUFFLE",
                       "GROUPBY 0 REDUCE QUANTILE 2 @t 2", "GROUPBY 0 REDUCE MODE 1 @t"):
             c.error("FT.AGGREGATE", "i", "*", *steps.split())
+
+
+def test_a_long_value_can_be_compared_many_times():
+    with Server() as server, server.client() as c:
+        c("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        c("HSET", "k", "body", "x" * 2_000_000)
+        test = "&&".join(f"@body!='kind{i}'" for i in range(40))
+        check_equal(aggregate(c, "FILTER", test, "GROUPBY 0 REDUCE COUNT 0 AS n"),
+                    [1, [b"n", b"1"]])
 
 
 def test_a_setting_returns_booleans_as_digits():

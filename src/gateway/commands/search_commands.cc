@@ -87,6 +87,19 @@ class Inquiry {
     co_return co_await ask_once();
   }
 
+  // Asks for the rows of an aggregation. Release 0.2.0 sorts fields outside the index by their
+  // bytes, and rows get lost unless all nodes use one order. So if only some have sorted them as
+  // numbers, all are asked again for the older order.
+  Async<bool> ask_for_rows(const search::Aggregation& plan, search::RowsWish wanted) {
+    std::string by_bytes = wanted.encode();
+    wanted.orders_untyped = true;
+    wish = wanted.encode();
+    const bool is_answered = co_await ask();
+    if (!is_answered || nodes_agree_on_types(plan.inputs.size())) co_return is_answered;
+    wish = std::move(by_bytes);
+    co_return co_await ask();
+  }
+
   bool wants_contents = true;
   std::optional<std::string> wish;  // see Request::wish; nothing: ask as older gateways do
 
@@ -96,6 +109,20 @@ class Inquiry {
   bool has_older_node = false;
 
  private:
+  bool nodes_agree_on_types(size_t inputs) const {
+    std::set<std::vector<size_t>> answers;
+    for (const std::string& part : rows) {
+      Reader in(part);
+      in.varint();  // the number of rows that have arrived
+      std::vector<size_t> untyped;
+      for (size_t i = 0; i < inputs; ++i) {
+        if (in.varint() == search::kUntypedInput) untyped.push_back(i);
+      }
+      answers.insert(std::move(untyped));
+    }
+    return answers.size() <= 1;
+  }
+
   static bool repeats_shard(const std::vector<search::NodePart>& parts) {
     std::set<uint64_t> seen;
     for (const search::NodePart& part : parts) {
@@ -196,6 +223,14 @@ Async<> index_info(GatewaySession& session, ClientRequest& request) {
       [&](ReplyWriter& reply) { reply_index_info(reply, request.args[1], *facts, {}); });
 }
 
+std::vector<std::string_view> words_for_nodes(CommandArgs args, const search::Request& query) {
+  std::vector<std::string_view> words{args[0], args[1]};
+  for (size_t i = 2; i < args.size(); ++i) {
+    if (!std::ranges::binary_search(query.sort_keys_at, i - 2)) words.push_back(args[i]);
+  }
+  return words;
+}
+
 // Any shard may have all hits up to the end of the page. So unless those are few, the first round
 // asks only for ranks, and the second for the contents between the ranks around the page. The
 // answer is that of the last round alone. If writes have moved the page out of the bounds, they are
@@ -205,17 +240,22 @@ Async<> index_search(GatewaySession& session, ClientRequest& request) {
   const Result<search::Request> parsed = search::Request::parse(request.args.subspan(2));
   if (!parsed.ok()) co_return session.replies.error(parsed.status().message());
   const search::Request& query = parsed.value();
-  Inquiry inquiry(session, request.args, query);
+  const std::vector<std::string_view> words = words_for_nodes(request.args, query);
+  Inquiry inquiry(session, words, query);
   inquiry.wants_contents = query.no_content || query.offset + query.count <= kFewHits;
   search::Results& results = inquiry.results;
   search::PageBounds bounds;
   const auto has_content = [&](const search::Hit& hit) {
     return inquiry.wants_contents && bounds.contain(results.order, hit);
   };
+  const auto has_text = [](const search::Hit& hit) { return !hit.rank.text.empty(); };
   for (uint64_t margin = 4;; margin *= 8) {
     inquiry.wish = bounds.encode();
     const bool has_results = co_await inquiry.ask();
     if (!has_results) co_return;
+    // Nodes of 0.2.0 do not say that they sort by texts, but any that is not empty shows it.
+    results.is_by_text = std::ranges::count(inquiry.rows, search::NodePart::kByText) > 0 ||
+                         std::ranges::any_of(results.hits, has_text);
     search::PageBounds wider = results.cut_page(margin);
     if (std::ranges::all_of(results.hits, has_content)) break;
     inquiry.wants_contents = true;
@@ -306,16 +346,16 @@ Async<bool> answer_deep_page(GatewaySession& session, std::string_view index,
                              search::Aggregation plan, Inquiry& inquiry) {
   const uint64_t offset = plan.stages.front().offset;
   for (uint64_t margin = 8; plan.shows_contents && margin < offset / 8; margin *= 8) {
-    inquiry.wish = search::RowsWish{.with_contents = false}.encode();
-    bool has_results = co_await inquiry.ask();
+    const search::RowsWish ranks{.with_contents = false};
+    bool has_results = co_await inquiry.ask_for_rows(plan, ranks);
     if (!has_results || inquiry.has_older_node) co_return !has_results;
     plan.marked = offset - margin;
     Result<search::Table> table = co_await merged_table(session, plan, inquiry, nullptr);
     if (table.ok() && table.value().size > 0) {
       const std::string& start = table.value().mark;
       if (start.empty() || start.size() > search::RowsWish::kMostStartBytes) co_return false;
-      inquiry.wish = search::RowsWish{true, start, 2 * margin}.encode();
-      has_results = co_await inquiry.ask();
+      const search::RowsWish page{true, start, 2 * margin};
+      has_results = co_await inquiry.ask_for_rows(plan, page);
       if (!has_results || inquiry.has_older_node) co_return !has_results;
       if (inquiry.skipped > offset || offset - inquiry.skipped > 2 * margin) continue;
       plan.stages.front().offset -= inquiry.skipped;
@@ -336,8 +376,8 @@ Async<> index_aggregate(GatewaySession& session, ClientRequest& request) {
   const bool is_answered =
       co_await answer_deep_page(session, request.args[1], plan.value(), inquiry);
   if (is_answered) co_return;
-  inquiry.wish = search::RowsWish().encode();
-  bool has_results = co_await inquiry.ask();
+  const search::RowsWish all;
+  bool has_results = co_await inquiry.ask_for_rows(plan.value(), all);
   if (!has_results) co_return;
   std::optional<search::Definition> index;
   if (inquiry.has_older_node) {

@@ -61,10 +61,7 @@ class AggregationParser {
     bind_parameters();
     if (!in_.status().ok()) return in_.status();
     for (Returned& field : request.returned) field.booleans_as_digits = true;
-    for (Aggregation::Input& input : plan_.inputs) {
-      input.field.booleans_as_digits = true;
-      input.is_declared = input.is_declared || request.whole_content;
-    }
+    for (Aggregation::Input& input : plan_.inputs) input.field.booleans_as_digits = true;
     return std::move(plan_);
   }
 
@@ -129,7 +126,7 @@ class AggregationParser {
     for (; next < returned.size(); ++next) {
       loaded_[returned[next].name] = returned[next].identifier;
       for (Aggregation::Input& input : plan_.inputs) {
-        if (input.field.name == returned[next].name) input = {returned[next], input.slot, true};
+        if (input.field.name == returned[next].name) input.field = returned[next];
       }
     }
   }
@@ -146,7 +143,7 @@ class AggregationParser {
     const bool is_loaded = loaded != loaded_.end();
     const Returned field{is_loaded ? loaded->second : name, name};
     if (!is_loaded && name != Aggregation::kScoreProperty) plan_.request.returned.push_back(field);
-    plan_.inputs.push_back({field, width_, is_loaded});
+    plan_.inputs.push_back({field, width_});
     return slots_[name] = width_++;
   }
 

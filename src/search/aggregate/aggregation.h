@@ -25,6 +25,7 @@ struct Stage {
   struct SortKey {
     size_t slot;
     bool descending;
+    bool is_untyped = false;
   };
 
   size_t width = 0;  // the slots of a row
@@ -53,7 +54,6 @@ struct Aggregation {
   struct Input {
     Returned field;
     size_t slot;
-    bool is_declared;  // by LOAD or ADDSCORES
   };
   struct Shown {
     std::string name;

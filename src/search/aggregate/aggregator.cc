@@ -34,6 +34,8 @@ Result<std::unique_ptr<Aggregator>> Aggregator::begin(Aggregation plan, std::vec
 
 Status Aggregator::resolve_inputs() {
   const Definition& index = scan_.definition();
+  const std::optional<std::string>& wish = plan_.request.wish;
+  const bool orders_untyped = !wish || RowsWish::decode(*wish).value_or(RowsWish()).orders_untyped;
   std::set<std::string_view> identifiers;
   for (const Aggregation::Input& planned : plan_.inputs) {
     const std::string& identifier = planned.field.identifier;
@@ -51,8 +53,7 @@ Status Aggregator::resolve_inputs() {
     }
     input.is_repeated = !identifiers.insert(identifier).second;
     if (Status status = scan_.resolve(&input.field); !status.ok()) return status;
-    found_.push_back(planned.is_declared || input.place ||
-                     scan_.find_distance(identifier) != nullptr || input.from != Input::kValue);
+    untyped_.push_back(orders_untyped && input.from == Input::kValue && !input.place);
     inputs_.push_back(std::move(input));
   }
   return {};
@@ -124,6 +125,7 @@ void Aggregator::end_scan(int64_t now_ms) {
   const uint64_t spare_rows =
       misses_ == 0 ? 0 : uint64_t{4} << std::min(2 * misses_, kMostDoublings);
   pipeline_.emplace(plan_, scan_.query().nearest.value_or(Order::kAll), spare_rows, seed_, *room_);
+  pipeline_->set_untyped(untyped_);
   next_ = matches_ = 0;
   phase_ = kAdding;
 }
@@ -171,7 +173,6 @@ void Aggregator::copy_inputs(Part& part, size_t at, const Object& object) {
     if (!content.empty()) {
       const Field* field = input.place ? &scan_.definition().fields[*input.place] : nullptr;
       value = typed(std::move(content[0].second), kind, field);
-      found_[i] = true;
     }
     std::string bytes;
     put_datum(bytes, value);
@@ -304,17 +305,12 @@ bool Aggregator::write_rows() {
   return true;
 }
 
-Result<Table> Aggregator::table() {
-  if (Status status = check_properties(plan_, found_, matches_); !status.ok()) return status;
-  return std::move(table_);
-}
-
 NodePart Aggregator::node_part() {
   Results results = scan_.empty_results();
   results.total = matches_;
   std::string rows;
   put_varint(rows, pipeline_->arrived());
-  for (const bool is_found : found_) put_varint(rows, is_found ? 1 : 0);
+  for (const bool is_untyped : untyped_) put_varint(rows, is_untyped ? kUntypedInput : kTypedInput);
   return {{}, results.encode(), std::move(table_.rows.insert(0, rows)), pipeline_->skipped()};
 }
 

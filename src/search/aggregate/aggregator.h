@@ -49,7 +49,7 @@ class Aggregator {
   void look_ahead(size_t count, const ColdVisitor& visit);
 
   // One of these gives the result, depending on `of_part`. REQUIRES: step() has said false.
-  Result<Table> table();
+  Table table() { return std::move(table_); }
   NodePart node_part();
   // Frees what is kept, one short step at a time. False if nothing is left. This is the only
   // function that needs no sources.
@@ -115,7 +115,7 @@ class Aggregator {
   std::optional<Pipeline> pipeline_;
   uint64_t next_ = 0;  // the match that is added next, or the row whose content is asked for
   uint64_t matches_ = 0;
-  std::vector<bool> found_;  // for each input: it is a property that exists
+  std::vector<bool> untyped_;  // for each input: it is a field outside the index
   Table table_;
 };
 

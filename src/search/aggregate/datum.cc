@@ -13,6 +13,8 @@ namespace holdfast::search {
 // Adding 0 turns -0 into 0, so that both are one group with one name.
 Datum as_datum(double number) { return std::isnan(number) ? Datum() : Datum(number + 0.0); }
 
+Datum as_result(double number) { return std::isnan(number) ? Nothing{true} : as_datum(number); }
+
 std::optional<double> number_of(const Datum& datum) {
   if (const double* number = std::get_if<double>(&datum)) return *number;
   const std::string* text = std::get_if<std::string>(&datum);
@@ -21,10 +23,14 @@ std::optional<double> number_of(const Datum& datum) {
   return number;
 }
 
+std::optional<double> operand_of(const Datum& datum) {
+  return is_nan(datum) ? std::optional<double>(NAN) : number_of(datum);
+}
+
 std::string text_of(const Datum& datum) {
   if (const std::string* text = std::get_if<std::string>(&datum)) return *text;
   const double* number = std::get_if<double>(&datum);
-  if (number == nullptr) return {};
+  if (number == nullptr) return is_nan(datum) ? "nan" : "";
   if (*number == std::floor(*number) && std::abs(*number) < 0x1p63) {
     return std::to_string(static_cast<int64_t>(*number));
   }
@@ -40,9 +46,17 @@ bool is_true(const Datum& datum) {
 }
 
 int compare(const Datum& a, const Datum& b, bool descending) {
-  if (is_nothing(a) != is_nothing(b)) return is_nothing(a) ? 1 : -1;
+  if (is_nothing(a) || is_nothing(b)) return int{is_nothing(a)} - int{is_nothing(b)};
   const std::partial_ordering order = descending ? b <=> a : a <=> b;
   return std::is_lt(order) ? -1 : std::is_gt(order) ? 1 : 0;
+}
+
+// IDs that are too long for a double are told apart by their digits.
+int compare_untyped(const Datum& a, const Datum& b, bool descending) {
+  const Datum x = as_datum(number_of(a).value_or(NAN)), y = as_datum(number_of(b).value_or(NAN));
+  const int order = compare(is_nothing(x) ? a : x, is_nothing(y) ? b : y, descending);
+  const bool is_inexact = !is_nothing(x) && std::abs(std::get<double>(x)) >= kInexactInteger;
+  return order == 0 && is_inexact ? compare(a, b, descending) : order;
 }
 
 size_t bytes_of(const Datum& datum) {
@@ -61,7 +75,9 @@ size_t bytes_of(const Values& values) {
 }
 
 // The first number is the place of the type in the variant, or for a list 3 plus its length.
+// `nan` goes as a number, which release 0.2.0 reads as a missing value.
 void put_datum(std::string& out, const Datum& datum) {
+  if (is_nan(datum)) return put_datum(out, double{NAN});
   const Texts* list = std::get_if<Texts>(&datum);
   put_varint(out, datum.index() + (list != nullptr ? list->size() : 0));
   if (const double* number = std::get_if<double>(&datum)) put_fixed(out, *number);
@@ -84,7 +100,7 @@ Datum read_datum(Reader& in) {
   }
   const uint64_t type = in.varint();
   if (type == 0) return {};
-  return type == 1 ? as_datum(in.fixed<double>()) : Datum(std::string(in.sized_bytes()));
+  return type == 1 ? as_result(in.fixed<double>()) : Datum(std::string(in.sized_bytes()));
 }
 
 }  // namespace holdfast::search

@@ -32,10 +32,16 @@ Datum logic(Function::Operands x) {
 }
 
 template <auto kCompute>
-Datum arithmetic(Function::Operands x) {
-  const std::optional<double> a = number_of(x[0]), b = number_of(x[1]);
-  return a && b ? as_datum(kCompute(*a, *b)) : Datum();
+constexpr Function arithmetic(std::string_view sign) {
+  const auto compute = [](Function::Operands x) {
+    const std::optional<double> a = operand_of(x[0]), b = operand_of(x[1]);
+    return a && b ? as_result(kCompute(*a, *b)) : Datum();
+  };
+  return {sign, 2, 2, compute, true};
 }
+
+double with_plus_sign(double x) { return x; }
+double with_minus_sign(double x) { return -x; }
 
 constexpr auto kRemainder = [](double a, double b) { return std::fmod(a, b); };
 constexpr auto kPower = [](double a, double b) { return std::pow(a, b); };
@@ -50,18 +56,49 @@ constexpr Function kSignLevels[][6] = {
      {">=", 2, 2, comparison<std::greater_equal<>>},
      {"<", 2, 2, comparison<std::less<>>},
      {">", 2, 2, comparison<std::greater<>>}},
-    {{"+", 2, 2, arithmetic<std::plus<>{}>}, {"-", 2, 2, arithmetic<std::minus<>{}>}},
-    {{"*", 2, 2, arithmetic<std::multiplies<>{}>},
-     {"/", 2, 2, arithmetic<std::divides<>{}>},
-     {"%", 2, 2, arithmetic<kRemainder>}},
-    {{"^", 2, 2, arithmetic<kPower>}}};
+    {arithmetic<std::plus<>{}>("+"), arithmetic<std::minus<>{}>("-")},
+    {arithmetic<std::multiplies<>{}>("*"), arithmetic<std::divides<>{}>("/"),
+     arithmetic<kRemainder>("%")},
+    {arithmetic<kPower>("^")}};
 // Beside NULL, these two ask whether a value is missing.
 constexpr Function kSameSign{"==", 2, 2, comparison<std::equal_to<>>, true};
 constexpr Function kOtherSign{"!=", 2, 2, comparison<std::not_equal_to<>>, true};
 constexpr Function kNotSign{"!", 1, 1,
                             [](Function::Operands x) { return as_truth(!is_true(x[0])); }, true};
-constexpr Function kMinusSign{
-    "-", 1, 1, [](Function::Operands x) { return as_datum(-number_of(x[0]).value_or(NAN)); }};
+constexpr Function kPlusSign = of_number<with_plus_sign>("+");
+constexpr Function kMinusSign = of_number<with_minus_sign>("-");
+
+bool is_comparison(const Function* function) {
+  return std::ranges::any_of(kSignLevels[2], [function](auto& sign) { return &sign == function; });
+}
+
+// Prepares the values of a comparison. A document's boolean is 1 or 0 in a row, but a query may
+// spell it as JSON does. Untyped texts are ordered as numbers, but are equal only by their bytes.
+void align_operands(const Expression& call, std::span<Datum> values) {
+  for (size_t i = 0; i < 2; ++i) {
+    const std::string* text = std::get_if<std::string>(&call.operands[i].constant);
+    if (text == nullptr || !std::holds_alternative<double>(values[1 - i])) continue;
+    if (*text == "true" || *text == "false") values[i] = as_truth(*text == "true");
+  }
+  const bool orders = call.function->name[0] == '<' || call.function->name[0] == '>';
+  if (orders && values[0].index() == values[1].index() &&
+      std::ranges::any_of(call.operands, &Expression::is_untyped) && number_of(values[0]) &&
+      number_of(values[1])) {
+    values[0] = static_cast<double>(compare_untyped(values[0], values[1]));
+    values[1] = 0.0;
+  }
+}
+
+// The size of the row's texts that the call only compares or measures, which takes little time.
+size_t glanced_bytes(const Expression& call, const Values& row) {
+  size_t bytes = 0;
+  for (const Expression& operand : call.operands) {
+    if (operand.kind != Expression::kProperty) continue;
+    if (const auto* text = std::get_if<std::string>(&row[operand.slot])) bytes += text->size();
+  }
+  const std::string_view name = call.function->name;
+  return is_comparison(call.function) || name == "strlen" || name == "exists" ? bytes : 0;
+}
 
 // An ID that is too long for a double is compared with a tag by its digits.
 void keep_digits(Expression* operand) {
@@ -169,6 +206,7 @@ class ExpressionParser {
     if (++operands_ > kMaxOperands) fail();
     if (take("(")) return closed();
     if (take("!")) return applied(kNotSign, operand());
+    if (take("+")) return applied(kPlusSign, operand());
     if (take("-")) return applied(kMinusSign, operand());
     if (take("'")) return string('\'');
     if (take("\"")) return string('"');
@@ -211,8 +249,10 @@ Datum Expression::evaluate(const Values& row, RowBudget& budget) const {
     for (size_t i = 0; i < values.size(); ++i) values[i] = operands[i].evaluate(row, budget);
     if (function->takes_nothing || std::ranges::none_of(values, is_nothing)) {
       if (function->extra_work != nullptr) budget.spend(function->extra_work(values));
+      if (is_comparison(function)) align_operands(*this, values);
       result = function->compute(values);
     }
+    budget.discount(glanced_bytes(*this, row));
   } else {
     result = kind == kProperty ? row[slot] : constant;
   }

@@ -22,6 +22,7 @@ struct Expression {
   size_t slot = 0;                     // of a property: its place in a row
   const Function* function = nullptr;  // Signs are functions too.
   std::vector<Expression> operands = {};
+  bool is_untyped = false;  // of a property; see compare_untyped()
 
   // An error is the whole reply. The caller fills in the slots, and makes constants of parameters.
   static Result<Expression> parse(std::string_view text);

@@ -21,10 +21,7 @@ using Operands = Function::Operands;
 
 double number_in(const Datum& datum) { return number_of(datum).value_or(NAN); }
 
-template <double (*kCompute)(double)>
-Datum of_number(Operands x) {
-  return as_datum(kCompute(number_in(x[0])));
-}
+double same_number(double x) { return x; }
 
 // --- texts ---
 
@@ -218,15 +215,15 @@ Datum meters_between(Operands x) {
 constexpr Function kFunctions[] = {
     {"exists", 1, 1, [](Operands x) { return Datum(is_nothing(x[0]) ? 0.0 : 1.0); }, true},
     {"case", 3, 3, [](Operands x) { return x[is_true(x[0]) ? 1 : 2]; }, true},
-    {"to_number", 1, 1, [](Operands x) { return as_datum(number_in(x[0])); }},
+    of_number<same_number>("to_number"),
     {"to_str", 1, 1, [](Operands x) { return Datum(text_of(x[0])); }},
-    {"abs", 1, 1, of_number<std::fabs>},
-    {"ceil", 1, 1, of_number<std::ceil>},
-    {"floor", 1, 1, of_number<std::floor>},
-    {"sqrt", 1, 1, of_number<std::sqrt>},
-    {"log", 1, 1, of_number<std::log>},
-    {"log2", 1, 1, of_number<std::log2>},
-    {"exp", 1, 1, of_number<std::exp>},
+    of_number<std::fabs>("abs"),
+    of_number<std::ceil>("ceil"),
+    of_number<std::floor>("floor"),
+    of_number<std::sqrt>("sqrt"),
+    of_number<std::log>("log"),
+    of_number<std::log2>("log2"),
+    of_number<std::exp>("exp"),
     {"lower", 1, 1, [](Operands x) { return Datum(folded(text_of(x[0]))); }, false, work_of_case},
     {"upper", 1, 1, upper_case, false, work_of_case},
     {"strlen", 1, 1, [](Operands x) { return Datum(static_cast<double>(text_of(x[0]).size())); }},

@@ -37,15 +37,6 @@ void add_key_and_score(const Request& request, std::string_view key, double scor
   content->insert(content->begin(), first.begin(), first.end());
 }
 
-Status check_properties(const Aggregation& plan, const std::vector<bool>& found, uint64_t matches) {
-  for (size_t i = 0; i < found.size() && matches > 0; ++i) {
-    if (found[i]) continue;
-    return Status::invalid("Property " + shown(plan.inputs[i].field.name) +
-                           " not loaded nor in schema");
-  }
-  return {};
-}
-
 Merger::Merger(const Aggregation& plan, Results results, std::vector<std::string> parts,
                const Definition* index, uint64_t seed, std::unique_ptr<Room> room)
     : plan_(plan),
@@ -54,8 +45,19 @@ Merger::Merger(const Aggregation& plan, Results results, std::vector<std::string
       index_(index),
       room_(std::move(room)),
       pipeline_(plan, results_.order.nearest, 0, seed, *room_),
-      found_(plan.inputs.size()),
-      is_sound_(index != nullptr || results_.hits.empty()) {}
+      is_sound_(index != nullptr || results_.hits.empty()) {
+  std::vector<bool> untyped(plan.inputs.size());
+  for (size_t i = 0; i < untyped.size() && index != nullptr; ++i) {
+    const std::string& identifier = plan.inputs[i].field.identifier;
+    untyped[i] = identifier != Aggregation::kKeyProperty && !place_of_field(*index, identifier);
+  }
+  for (const std::string& part : parts_) {
+    Reader in(part);
+    in.varint();  // the number of rows that have arrived
+    for (auto&& is_untyped : untyped) is_untyped = in.varint() == kUntypedInput || is_untyped;
+  }
+  pipeline_.set_untyped(untyped);
+}
 
 void Merger::add_hit(Hit hit) {
   TableRow row;
@@ -64,10 +66,9 @@ void Merger::add_hit(Hit hit) {
   add_key_and_score(plan_.request, hit.key, hit.rank.score, *room_, &hit.content);
   row.values.resize(pipeline_.width());
   for (size_t i = 0; i < plan_.inputs.size(); ++i) {
-    const auto& [field, slot, is_declared] = plan_.inputs[i];
+    const auto& [field, slot] = plan_.inputs[i];
     const std::optional<size_t> place = place_of_field(*index_, field.identifier);
     const auto value = std::ranges::find(hit.content, field.name, &Content::value_type::first);
-    if (is_declared || place || value != hit.content.end()) found_[i] = true;
     if (value == hit.content.end()) continue;
     const bool may_be_number =
         field.identifier.starts_with('$') || field.identifier == Aggregation::kScoreProperty ||
@@ -89,7 +90,7 @@ bool Merger::take_one() {
   } else if (!in_) {
     in_.emplace(parts_.back());
     pipeline_.arrived() += in_->varint();
-    for (auto&& is_found : found_) is_found = in_->varint() != 0 || is_found;
+    for (size_t i = 0; i < plan_.inputs.size(); ++i) in_->varint();
   } else if (in_->ok() && !in_->at_end()) {
     pipeline_.merge_next(*in_);
   } else {
@@ -109,8 +110,6 @@ bool Merger::step() {
 
 Result<Table> Merger::table() {
   if (!is_sound_) return Status::invalid("ERR a node's part of this aggregation cannot be read");
-  const uint64_t matches = std::min(results_.total, results_.order.nearest);
-  if (Status status = check_properties(plan_, found_, matches); !status.ok()) return status;
   return std::move(table_);
 }
 

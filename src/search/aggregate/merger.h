@@ -35,12 +35,14 @@ class Merger {
   const std::unique_ptr<Room> room_;
   Pipeline pipeline_;
   std::optional<Reader> in_;  // of the last part
-  std::vector<bool> found_;   // for each input: it is a property that exists
   bool is_sound_ = true;
   Table table_;
 };
 
 // --- what a node and a gateway do alike ---
+
+// A node's part has one of these for each input. To a gateway of 0.2.0, both say that it exists.
+inline constexpr uint64_t kTypedInput = 1, kUntypedInput = 2;
 
 // The place of the field that has this name, or else this identifier.
 std::optional<size_t> place_of_field(const Definition& index, std::string_view identifier);
@@ -49,7 +51,5 @@ Datum typed(std::string text, json::Kind kind, const Field* field);
 // Throws std::length_error if the key is asked for so often that this would be huge.
 void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
                        Content* content);
-// A step may name a field that is neither loaded nor indexed, but not one that all matches lack.
-Status check_properties(const Aggregation& plan, const std::vector<bool>& found, uint64_t matches);
 
 }  // namespace holdfast::search

@@ -7,6 +7,8 @@
 #include <set>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace holdfast::search {
 namespace {
 
@@ -79,8 +81,9 @@ size_t work_of(const Reducer& reducer, const Values& row) {
 
 // Negative if `a` comes first, and 0 if the keys have to decide.
 int compare_rows(const Stage& stage, const TableRow& a, const TableRow& b) {
-  for (const auto& [slot, descending] : stage.sort_by) {
-    if (const int order = compare(a.values[slot], b.values[slot], descending)) return order;
+  for (const auto& [slot, descending, is_untyped] : stage.sort_by) {
+    const auto compares = is_untyped ? compare_untyped : compare;
+    if (const int order = compares(a.values[slot], b.values[slot], descending)) return order;
   }
   return a.origin.order < b.origin.order ? -1 : a.origin.order > b.origin.order ? 1 : 0;
 }
@@ -139,6 +142,32 @@ Pipeline::Pipeline(const Aggregation& plan, uint64_t nearest, uint64_t spare_row
     start_ = read_table_row(in, width());
   }
   kept_.resize(stages_.size());
+}
+
+// A value stays untyped wherever it is passed on as it is.
+void Pipeline::set_untyped(const std::vector<bool>& inputs) {
+  HF_ASSERT(inputs.size() == plan_.inputs.size() && arrived() == 0);
+  std::vector<bool> slots(width());
+  for (size_t i = 0; i < inputs.size(); ++i) slots[plan_.inputs[i].slot] = inputs[i];
+  for (Stage& stage : stages_) {
+    slots.resize(stage.width);
+    for (Stage::Step& step : stage.steps) {
+      step.expression.visit_all([&slots](Expression& part) {
+        part.is_untyped = part.kind == Expression::kProperty && slots[part.slot];
+      });
+      if (step.slot) slots[*step.slot] = step.expression.is_untyped;
+    }
+    for (Stage::SortKey& key : stage.sort_by) key.is_untyped = slots[key.slot];
+    if (!stage.groups) continue;
+    std::vector<bool> of_group;
+    of_group.reserve(stage.group_by.size() + stage.reducers.size());
+    for (const size_t slot : stage.group_by) of_group.push_back(slots[slot]);
+    for (Reducer& reducer : stage.reducers) {
+      reducer.by_untyped = reducer.by && slots[*reducer.by];
+      of_group.push_back(reducer.kind == Reducer::kFirst && slots[reducer.slot]);
+    }
+    slots = std::move(of_group);
+  }
 }
 
 bool Pipeline::ends_step() {

@@ -52,6 +52,9 @@ class Pipeline {
   Pipeline(const Pipeline&) = delete;
   Pipeline& operator=(const Pipeline&) = delete;
 
+  // Says which of the plan's inputs are fields outside the index; see compare_untyped().
+  // REQUIRES: no row has been added.
+  void set_untyped(const std::vector<bool>& inputs);
   size_t width() const { return stages_[0].width; }
   // True whenever the calls since it was last true have done the work of one short step.
   bool ends_step();

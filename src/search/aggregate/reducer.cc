@@ -38,7 +38,8 @@ void Tally::count_value(const Datum& value, uint64_t times, Room& room) {
 
 void Tally::offer(const Reducer& reducer, Pick pick, Room& room) {
   const auto is_before = [&reducer](const Pick& a, const Pick& b) {
-    const int order = compare(a.by, b.by, reducer.descending);
+    const int order =
+        (reducer.by_untyped ? compare_untyped : compare)(a.by, b.by, reducer.descending);
     return order != 0 ? order < 0 : a.origin < b.origin;
   };
   room.take(pick.bytes());
@@ -82,15 +83,15 @@ Datum Tally::figure(Reducer::Kind kind) const {
     case Reducer::kCount:
       return as_datum(numbers_.count);
     case Reducer::kSum:
-      return as_datum(numbers_.sum);
+      return as_result(numbers_.sum);
     case Reducer::kMin:
       return as_datum(numbers_.least);
     case Reducer::kMax:
       return as_datum(numbers_.most);
     case Reducer::kAverage:
-      return as_datum(numbers_.sum / numbers_.count);
+      return numbers_.count == 0 ? Datum() : as_result(numbers_.sum / numbers_.count);
     case Reducer::kDeviation:
-      return as_datum(numbers_.count > 1 ? std::sqrt(numbers_.squares / (numbers_.count - 1)) : 0);
+      return as_result(numbers_.count > 1 ? std::sqrt(numbers_.squares / (numbers_.count - 1)) : 0);
     case Reducer::kCountDistinct:
       return 0.0;
     case Reducer::kList:

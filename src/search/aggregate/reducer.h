@@ -47,6 +47,7 @@ struct Reducer {
   size_t picks = 1;          // kFirst and kSample: how many values are kept
   std::optional<size_t> by;  // kFirst: the slot that orders the rows
   bool descending = false;
+  bool by_untyped = false;
 };
 
 // All functions of a tally must be given the same reducer. Those with a Room may throw as it does.

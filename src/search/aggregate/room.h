@@ -64,10 +64,12 @@ class RowBudget {
     taken_ += bytes;
     room_.take(bytes);
   }
+  // These spent bytes were only glanced at, and are free again.
+  void discount(size_t bytes) { spent_ -= bytes - bytes / kGlancesInPass; }
   size_t spent() const { return spent_; }
 
  private:
-  static constexpr size_t kLeastBytes = 48 << 20, kPasses = 4;
+  static constexpr size_t kLeastBytes = 48 << 20, kPasses = 4, kGlancesInPass = 8;
 
   Room& room_;
   size_t most_ = kLeastBytes, spent_ = 0, taken_ = 0;

@@ -8,6 +8,15 @@
 #include "server/search/cursors.h"
 
 namespace holdfast {
+namespace {
+
+size_t row_room_under(const MemoryLimit& limit) {
+  if (limit.bytes() == 0) return search::kMaxRowRoom;
+  const uint64_t room = std::max(limit.bytes() / 4, limit.unused_bytes());
+  return std::clamp(room, search::kMinRowRoom, search::kMaxRowRoom);
+}
+
+}  // namespace
 
 Indexing::Indexing(Reactor& reactor, const MemoryLimit& limit)
     : reactor_(reactor),
@@ -32,6 +41,7 @@ void Indexing::remove(const Shard& shard) {
 }
 
 search::Index* Indexing::find(const Shard& shard, std::string_view name) {
+  headroom_.row_room = row_room_under(limit_);  // The first index can be used before a turn ends.
   for (const auto& [hosted, indexes] : hosted_) {
     if (hosted == &shard) return indexes->find(name);
   }
@@ -50,11 +60,20 @@ size_t Indexing::memory() const {
   return bytes;
 }
 
+std::vector<std::string> Indexing::notes() const {
+  constexpr size_t kMaxNotes = 10;
+  std::vector<std::string> notes;
+  for (const auto& [shard, indexes] : hosted_) {
+    if (shard->serves()) indexes->describe_left_out(kMaxNotes, &notes);
+  }
+  return notes;
+}
+
 void Indexing::renew_headroom() {
   headroom_ = {};
   if (const std::optional<uint64_t> most = limit_.most_for_indexes()) {
     const size_t used = memory();
-    headroom_ = {*most, limit_.stops_builds(used)};
+    headroom_ = {*most, limit_.stops_builds(used), row_room_under(limit_)};
     headroom_.take(used);
   }
 }

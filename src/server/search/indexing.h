@@ -11,6 +11,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -41,6 +42,9 @@ class Indexing {
   // Indexes the keys that have changed, before the turn's end. False: the turn has no more time.
   bool catch_up(search::Index& index);
   size_t memory() const;
+  // Names keys that the indexes of the serving shards have left out. These are notes and not
+  // problems, because any client can write such a key, and it must not hold up a rolling restart.
+  std::vector<std::string> notes() const;
   // Works out how much more memory the indexes may take, as the end of a turn with indexes does.
   void renew_headroom();
   Cursors& cursors() { return *cursors_; }

@@ -74,7 +74,7 @@ TEST_CASE("aggregation: a group with many values is finished, merged and freed i
   int merging = 0;
   while (merger.step()) ++merging;
   CHECK(merging > 30);
-  CHECK(merger.table().value().rows == whole->table().value().rows);
+  CHECK(merger.table().value().rows == whole->table().rows);
 
   const std::unique_ptr<Aggregator> abandoned = f.begin(words);
   for (int i = 0; i < adding; ++i) step(*abandoned);
@@ -89,7 +89,7 @@ TEST_CASE("aggregation: it ends although its best rows keep going, as in a queue
   int gone = 0;
   while (step(*aggregator) && gone < 1000) f.run({"DEL", std::to_string(gone++)});
   REQUIRE(gone < 1000);
-  const search::Table table = aggregator->table().value();
+  const search::Table table = aggregator->table();
   CHECK(table.size == 2);
   for (const uint64_t n : {3000 - table.total, 3001 - table.total}) {
     CHECK(table.rows.find(std::to_string(n)) != std::string::npos);

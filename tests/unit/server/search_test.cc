@@ -48,6 +48,9 @@ struct Fixture : CommandFixture {
     return flat(run(words));
   }
   std::string aggregate(const std::string& steps) { return search("*", steps, "FT.AGGREGATE"); }
+  std::string keys(const std::string& query, const std::string& dialect = "2") {
+    return search(query, "NOCONTENT SORTBY n DIALECT " + dialect);
+  }
   search::Index& index() { return *server().indexing().find(shard(), "i"); }
 };
 
@@ -68,9 +71,6 @@ struct Shop : Fixture {
     run({"HSET", "k" + id, "text", text, "tags", tags, "n", n, "place", place, "v", v});
   }
   // The matching keys, by number.
-  std::string keys(const std::string& query, const std::string& dialect = "2") {
-    return search(query, "NOCONTENT SORTBY n DIALECT " + dialect);
-  }
 };
 
 }  // namespace
@@ -112,6 +112,38 @@ TEST_CASE("search: quotes are never read as text") {
   for (const char* query : {"text:fox", "quick@text:fox", "%,%", "*w'a'", "@tag:{'a}b'}"}) {
     CHECK_MESSAGE(f.keys(query).starts_with("-Syntax error"), query);
   }
+}
+
+TEST_CASE("search: a part of a tag may stand in quotes") {
+  Fixture f;
+  REQUIRE(f("FT.CREATE i SCHEMA tag TAG n NUMERIC") == "OK");
+  f.run({"HSET", "k1", "n", "1", "tag", "/a/IMG.png"});
+  f.run({"HSET", "k2", "n", "2", "tag", "/{id}/a|b * c"});
+  f.run({"HSET", "k3", "n", "3", "tag", "a \"x\"y,5\""});
+  for (const char* dialect : {"1", "2"}) {
+    const auto keys = [&](const std::string& tag) { return f.keys("@tag:{" + tag + "}", dialect); };
+    for (const char* tag : {R"(*"/img."*)", R"("/a/"*)", R"(*".png")", "*'/img.'*", "'/a/'*",
+                            R"( *"none"* | *"g.p"* )"}) {
+      CHECK_MESSAGE(keys(tag) == "[1 k1]", tag);
+    }
+    for (const char* tag : {R"(*"{id}"*)", R"(*"a|b"*)", R"(*"*"*)", R"(*" c")"}) {
+      CHECK_MESSAGE(keys(tag) == "[1 k2]", tag);
+    }
+    for (const char* tag : {R"(*"x"y)", R"(*")", R"(*"\"x\""*)"}) {
+      CHECK_MESSAGE(keys(tag) == "[1 k3]", tag);
+    }
+    CHECK(keys(R"(*" img"*)") == "[0]");
+    CHECK(keys(R"("/a/*)").starts_with("-Syntax error"));
+  }
+}
+
+TEST_CASE("search: the sort key stands between score and contents") {
+  Shop f;
+  CHECK(
+      flat(f.run3(split("FT.SEARCH i * WITHSORTKEYS WITHSCORES SORTBY n RETURN 1 n LIMIT 0 1"))) ==
+      "{attributes [] format STRING results [{id k1 score 1 sortkey #10 extra_attributes {n 10} "
+      "values []}] total_results 4 warning []}");
+  CHECK(f.search("*=>[KNN 2 @v $v AS d]", "NOCONTENT WITHSORTKEYS SORTBY d") == "[2 k1 #0 k2 #2]");
 }
 
 TEST_CASE("search: symbols, and the Turkish i") {

@@ -67,7 +67,7 @@ IndexCall::IndexCall(CommandContext& c, int64_t timeout_ms)
       clock_(c.server.clock()),
       timeout_ms_(timeout_ms),
       began_ns_(clock_.mono_ns()),
-      progress_(static_cast<IndexProgress*>(c.origin.progress.release())) {
+      progress_(static_cast<IndexProgress*>(c.origin.request.progress.release())) {
   if (progress_ != nullptr) return;
   progress_ = std::make_unique<IndexProgress>();
   progress_->began_ns = began_ns_;

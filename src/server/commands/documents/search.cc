@@ -123,7 +123,7 @@ template <typename Parsed>
 std::shared_ptr<Parsed> parsed_once(CommandContext& c,
                                     std::shared_ptr<Parsed> IndexProgress::* kept,
                                     const auto& prepare) {
-  const auto* progress = static_cast<const IndexProgress*>(c.origin.progress.get());
+  const auto* progress = static_cast<const IndexProgress*>(c.origin.request.progress.get());
   if (progress != nullptr) return progress->*kept;
   Result<Parsed> parsed = Parsed::parse(c.args.subspan(2));
   if (!parsed.ok()) {
@@ -155,7 +155,8 @@ void search_and_reply(CommandContext& c, IndexCall& call, const search::Request&
   if (!results) return;
   if (c.within == nullptr) return reply_search(c.reply, request, *results);
   if (!request.wish) return reply_index_part(c, results->encode());
-  reply_node_part(c, call, {{}, results->encode(), {}});
+  const std::string_view mark = results->is_by_text ? search::NodePart::kByText : "";
+  reply_node_part(c, call, {{}, results->encode(), std::string(mark)});
 }
 
 void return_booleans(search::Request& request, bool as_digits) {
@@ -228,10 +229,9 @@ void aggregate_steps(CommandContext& c, IndexCall& call, const search::Aggregati
   }
   call.observe();
   if (c.within != nullptr) return reply_node_part(c, call, aggregator.node_part());
-  Result<search::Table> table = aggregator.table();
-  if (!table.ok()) return c.fail(table.status().message());
-  if (plan.cursor) return begin_cursor(c, 0, *plan.cursor, std::move(table.value()));
-  reply_rows(c.reply, table.value().rows, table.value().size, table.value().total);
+  search::Table table = aggregator.table();
+  if (plan.cursor) return begin_cursor(c, 0, *plan.cursor, std::move(table));
+  reply_rows(c.reply, table.rows, table.size, table.total);
 }
 
 // An older gateway runs all steps itself, on the results of a search.
@@ -311,7 +311,7 @@ constexpr CommandSpec kSearchCommands[] = {
     kSearchRows.row(
         "ft.search", -3, kReadonly, {}, ft_search, "1.0.0", kQueryCost,
         "Returns the keys of an index that match a query.",
-        "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] "
+        "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHSORTKEYS] "
         "[INFIELDS count field [field ...]] [RETURN count field [field ...]] "
         "[SORTBY field [ASC | DESC]] [LIMIT offset count] "
         "[PARAMS count name value [name value ...]] [TIMEOUT timeout] [DIALECT dialect]"),

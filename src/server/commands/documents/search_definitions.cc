@@ -190,8 +190,8 @@ bool erase_if_indexable(CommandContext& c, const search::Index& index, std::stri
   if (object == nullptr) return true;
   const search::Definition& definition = *index.definition();
   std::vector<search::FieldValues> values(definition.fields.size());
-  if (!search::read_row(definition.fields, *object, values).empty()) return false;
-  if (!search::count_terms(definition, values).empty()) return false;
+  if (!search::read_row(definition.fields, *object, index.row_room(), values).empty()) return false;
+  if (!search::count_terms(definition, index.row_room(), values).empty()) return false;
   erase_key_of(c, index, key);
   return true;
 }

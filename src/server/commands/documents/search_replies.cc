@@ -1,6 +1,8 @@
 // See search_replies.h.
 #include "server/commands/documents/search_replies.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -45,6 +47,11 @@ void end_result(ReplyWriter& reply) {
   if (reply.resp3()) reply.array(0);
 }
 
+// Redis marks a text with a dollar sign, and a number with a hash sign.
+void reply_sort_key(ReplyWriter& reply, const search::Rank& rank, bool is_text) {
+  reply.bulk(is_text ? "$" + rank.text : fmt::format("#{:.17g}", rank.number));
+}
+
 void reply_datum(ReplyWriter& reply, Reader& in) {
   if (const std::optional<uint64_t> size = search::read_list_size(in)) {
     reply.array(*size);
@@ -52,7 +59,8 @@ void reply_datum(ReplyWriter& reply, Reader& in) {
     return;
   }
   const search::Datum datum = search::read_datum(in);
-  search::is_nothing(datum) ? reply.null() : reply.bulk(search::text_of(datum));
+  const bool is_missing = search::is_nothing(datum) && !search::is_nan(datum);
+  is_missing ? reply.null() : reply.bulk(search::text_of(datum));
 }
 
 // --- FT.INFO ---
@@ -200,7 +208,9 @@ void reply_field_statistics(ReplyWriter& reply, const search::Definition& index,
 void reply_search(ReplyWriter& reply, const search::Request& request,
                   const search::Results& results) {
   const uint64_t total = std::min(results.total, results.order.nearest);
-  const size_t parts = 1 + (request.with_scores ? 1 : 0) + (request.no_content ? 0 : 1);
+  const bool with_sort_keys = !request.sort_keys_at.empty();
+  const size_t parts =
+      1 + (request.with_scores ? 1 : 0) + (with_sort_keys ? 1 : 0) + (request.no_content ? 0 : 1);
   begin_results(reply, results.hits.size(), parts, total);
   for (const search::Hit& hit : results.hits) {
     if (reply.resp3()) reply.map(parts + 1);
@@ -209,6 +219,11 @@ void reply_search(ReplyWriter& reply, const search::Request& request,
     if (request.with_scores) {
       begin_part(reply, "score");
       reply.real(hit.rank.score);
+    }
+    if (with_sort_keys) {
+      begin_part(reply, "sortkey");
+      const bool has_key = request.sort_by && hit.rank.has_value;
+      has_key ? reply_sort_key(reply, hit.rank, results.is_by_text) : reply.null();
     }
     if (!request.no_content) {
       begin_part(reply, "extra_attributes");
