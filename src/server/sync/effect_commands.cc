@@ -44,12 +44,12 @@ constexpr std::string_view kUpdateFields =
 // would acknowledge: there it stays pending with its consumer.
 constexpr std::string_view kRelease =
     "local key, group = KEYS[1], ARGV[1]\n"
-    "for i = 3, #ARGV, 2 do\n"
+    "for i = 4, #ARGV, 2 do\n"
     "local id, n = ARGV[i], ARGV[i + 1]\n"
     "local done = try('XNACK', key, group, 'FAIL', 'IDS', 1, id, 'RETRYCOUNT', n, 'FORCE')\n"
     "if type(done) == 'table' and redis.call('XRANGE', key, id, id)[1] then\n"
-    "redis.call('XCLAIM', key, group, ARGV[2], 0, id, 'TIME', 0, 'RETRYCOUNT', n, 'FORCE', "
-    "'JUSTID')\n"
+    "redis.call('XCLAIM', key, group, ARGV[2], 0, id, 'TIME', ARGV[3], 'RETRYCOUNT', n, "
+    "'FORCE', 'JUSTID')\n"
     "end end";
 constexpr std::string_view kSetProducerLimits = "try('XCFGSET', KEYS[1], unpack(ARGV))";
 // Only Holdfast takes an empty producer, and the entry may have been deleted.
@@ -397,8 +397,11 @@ void EffectCommands::edit_group(const Effect& effect, Reader& operands) {
       return end({"ENTRIESREAD", number(take_count_or_none(operands))});
     case EffectType::kStreamGroupDrop:
       return end({"XGROUP", "DESTROY", key, group});
-    case EffectType::kStreamConsumerCreate:
-      return end({"XGROUP", "CREATECONSUMER", key, group, operands.sized_bytes()});
+    case EffectType::kStreamConsumerCreate: {
+      const std::string_view consumer = operands.sized_bytes();
+      if (consumer != kStreamNobody) end({"XGROUP", "CREATECONSUMER", key, group, consumer});
+      return;
+    }
     case EffectType::kStreamConsumerDrop:
       return end({"XGROUP", "DELCONSUMER", key, group, operands.sized_bytes()});
     case EffectType::kStreamRead:
@@ -430,7 +433,7 @@ void EffectCommands::claim(std::string_view key, std::string_view group, Reader&
   operands.varint();          // seen at
   operands.fixed<uint8_t>();  // active
   const auto delivered_ms = static_cast<int64_t>(operands.varint());
-  if (consumer == kStreamNobody && delivered_ms == 0) return release(key, group, operands);
+  if (was_released(consumer, delivered_ms)) return release(key, group, delivered_ms, operands);
   int64_t deliveries = 0;
   const auto end_claim = [&] {
     if (words_.empty()) return;
@@ -447,8 +450,9 @@ void EffectCommands::claim(std::string_view key, std::string_view group, Reader&
   end_claim();
 }
 
-void EffectCommands::release(std::string_view key, std::string_view group, Reader& operands) {
-  add({"EVAL", word(with_try(kRelease)), "1", key, group, kStreamNobody});
+void EffectCommands::release(std::string_view key, std::string_view group, int64_t turn,
+                             Reader& operands) {
+  add({"EVAL", word(with_try(kRelease)), "1", key, group, kStreamNobody, number(turn)});
   for (StreamIdReader ids(operands); !operands.at_end();) {
     add({id(ids.take()), number(static_cast<int64_t>(operands.varint()))});
   }

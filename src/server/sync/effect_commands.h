@@ -89,7 +89,7 @@ class EffectCommands {
   void edit_group(const Effect& effect, Reader& operands);
   void read(std::string_view key, std::string_view group, Reader& operands);
   void claim(std::string_view key, std::string_view group, Reader& operands);
-  void release(std::string_view key, std::string_view group, Reader& operands);
+  void release(std::string_view key, std::string_view group, int64_t turn, Reader& operands);
   void edit_producers(const Effect& effect, Reader& operands);
 
   const bool fields_expire_;

@@ -126,8 +126,7 @@ void RdbLargeStream::take_group(RdbWalk& in, RdbPiece& piece) {
   group_ = {.name = {},
             .last_id = last,
             .entries_read = std::max(read, StreamGroup::kUnknownRead),
-            .unowned_follow = type_ >= kStream5,
-            .nobody = {std::string(kStreamNobody), 0, StreamConsumer::kNever}};
+            .unowned_follow = type_ >= kStream5};
   if (piece.decode(name, &group_.name)) put_group(piece, nullptr);
 }
 
@@ -169,12 +168,12 @@ void RdbLargeStream::take_consumer(RdbWalk& in, RdbPiece& piece) {
     if (!in.ok()) return;
     --group_.consumers_left;
     if (piece.decode(name, &consumer_.name) && left_ == 0) put_group(piece, &consumer_);
-    if (consumer_.name == kStreamNobody) group_.nobody = consumer_;
   } else if (group_.unowned_follow) {
     left_ = in.length();
     if (!in.ok()) return;
     group_.unowned_follow = false;
-    consumer_ = group_.nobody;
+    group_.next_turn = 1;
+    consumer_ = {std::string(kStreamNobody), 0, StreamConsumer::kNever};
   } else {
     piece.goes_on(group_.owned == group_.pending.size());
     stage_ = Stage::kGroups;
@@ -189,6 +188,7 @@ void RdbLargeStream::take_owned(RdbWalk& in, RdbPiece& piece) {
   const auto entry = std::ranges::lower_bound(group_.pending, id, {}, &Pending::id);
   if (!piece.goes_on(entry != group_.pending.end() && entry->id == id && !entry->owned)) return;
   entry->owned = true;
+  if (group_.next_turn != 0) entry->delivered_ms = group_.next_turn++;
   ++group_.owned;
   claimed_.push_back(*entry);
   constexpr size_t kClaimWords = 12;  // Each entry may take an XCLAIM of its own.

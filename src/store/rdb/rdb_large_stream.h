@@ -43,7 +43,7 @@ class RdbLargeStream final : public RdbLargeValue {
     size_t owned = 0;                  // of those
     uint64_t consumers_left = 0;
     bool unowned_follow = false;  // entries that XNACK gave back
-    Consumer nobody = {};         // who gets those
+    int64_t next_turn = 0;        // of those, once they have begun
   };
 
   void take(RdbWalk& in, RdbPiece& piece);

@@ -2,6 +2,7 @@
 #include "store/rdb/rdb_saved_value.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "store/collection.h"
@@ -97,14 +98,38 @@ std::string_view take_raw_ids(RdbWalk& in) {
   return in.since(start);
 }
 
+// Appends a group's pending entries. Those in `released`, which Redis lists in the order in which
+// it hands them out, get their turns for times.
+void put_pending_with_turns(std::string_view pending, std::string_view released, std::string* out) {
+  std::map<std::string_view, int64_t> turns;
+  for (int64_t turn = 1; released.size() >= kSavedIdBytes; released.remove_prefix(kSavedIdBytes)) {
+    turns.emplace(released.substr(0, kSavedIdBytes), turn++);
+  }
+  RdbWalk in(pending);
+  size_t copied = 0;
+  for (uint64_t left = turns.empty() ? 0 : in.length(); left > 0 && in.ok(); --left) {
+    const auto turn = turns.find(in.bytes(kSavedIdBytes));
+    if (turn != turns.end()) {
+      out->append(in.since(copied));
+      put_fixed(*out, turn->second);
+    }
+    in.bytes(sizeof(int64_t));
+    if (turn != turns.end()) copied = in.at();
+    in.lengths(1);
+  }
+  out->append(pending.substr(copied));
+}
+
 // Entries without an owner go to the consumer kStreamNobody. A group that was once in a Holdfast
 // may have that consumer already.
 void take_group(uint8_t type, RdbWalk& in, std::string* out) {
   size_t start = in.at();
   in.strings(1);
   in.lengths(type >= kStream2 ? 3 : 2);  // last entry, and how many were read
-  skip_pending(in);
   out->append(in.since(start));
+  start = in.at();
+  skip_pending(in);
+  const std::string_view pending = in.since(start);
   uint64_t count = 0;
   std::string consumers, nobody, unowned;  // `nobody`: that consumer's name and times
   for (uint64_t left = in.length(); left > 0 && in.ok(); --left) {
@@ -120,7 +145,9 @@ void take_group(uint8_t type, RdbWalk& in, std::string* out) {
       ++count;
     }
   }
-  if (type >= kStream5) unowned += take_raw_ids(in);
+  const std::string_view released = type >= kStream5 ? take_raw_ids(in) : std::string_view();
+  put_pending_with_turns(pending, released, out);
+  unowned += released;
   if (nobody.empty() && !unowned.empty()) {
     put_rdb_string(kStreamNobody, &nobody);
     put_fixed(nobody, int64_t{0});   // seen

@@ -136,14 +136,12 @@ void note_list(EffectType type, Reader& in, const Collection& list, std::string&
   put_fixed(note, side);
   put_bytes(note, element);
   ListCursor at(list, front ? 0 : static_cast<int64_t>(list_size(list)) - 1, front);
-  for (uint64_t gap = 0, passed = 0; at.valid() && count > 0; at.step(), ++passed) {
-    if (at.equals(element)) {
-      expect_room(list, passed);
-      put_varint(note, std::exchange(gap, 0));
-      --count;
-    } else {
-      ++gap;
-    }
+  for (uint64_t passed = 0; count > 0; --count, ++passed, at.step()) {
+    const uint64_t gap = at.find(element);
+    if (!at.valid()) break;
+    passed += gap;
+    expect_room(list, passed);
+    put_varint(note, gap);
   }
 }
 

@@ -45,8 +45,8 @@ def SKIP(command, wanted, got):
         return wanted[:1] != b"-" and got[:1] != b"-"
     if words[0] in ("XREAD", "XREADGROUP") and "+" in words:  # an id since 7.4
         return b"Invalid stream ID" in wanted
-    if b"not allowed with BLOCK option from scripts" in got:  # allowed since 7.4
-        return redis_since(7, 4) and wanted.startswith(b"-ERR timeout is")
+    if b"not allowed with BLOCK option from scripts" in wanted:  # until 7.2
+        return True
     return blanked(wanted) == blanked(got)
 
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "store/types/stream/stream_tag.h"
 #include "tests/support/after_restart.h"
 #include "tests/support/play.h"
 
@@ -71,8 +72,8 @@ TEST_CASE("xnack: entries are nobody's, and claimed at once") {
                           {{"XNACK", "s", "g", "FAIL", "IDS", "3", "1", "3", "9"}, ":1\r\n"},
                           {{"XNACK", "s", "g", "silent", "IDS", "1", "2"}, ":1\r\n"},
                       });
-  CHECK(row(f, "1") == held("1-0", "released", "1"));
-  CHECK(row(f, "2") == held("2-0", "released", "0"));
+  CHECK(row(f, "1") == held("1-0", "", "1"));
+  CHECK(row(f, "2") == held("2-0", "", "0"));
   play_and_restart(
       f,
       {
@@ -81,8 +82,8 @@ TEST_CASE("xnack: entries are nobody's, and claimed at once") {
           {{"XCLAIM", "s", "g", "b", "1000000", "1", "JUSTID"}, "*1\r\n" + bulk("1-0")},
       });
   CHECK(row(f, "1") == held("1-0", "b", "1"));
-  CHECK(row(f, "2") == held("2-0", "released", "9223372036854775807"));
-  CHECK(row(f, "3") == held("3-0", "released", "7"));
+  CHECK(row(f, "2") == held("2-0", "", "9223372036854775807"));
+  CHECK(row(f, "3") == held("3-0", "", "7"));
   const Words call{"XNACK", "s", "g"};
   const auto fails = [&](const Words& words) {
     Words all = call;
@@ -124,22 +125,85 @@ TEST_CASE("xreadgroup: what has been pending for long comes before what is new")
                "s", ">"}) == "*1\r\n" + bulk("s"));
 }
 
-TEST_CASE("xreadgroup: a wait with CLAIM ends when something may be claimed") {
+TEST_CASE("xnack: an entry that is released again waits behind the others") {
   Group f;
   f.read({});
+  f.run({"XNACK", "s", "g", "FAIL", "IDS", "3", "2", "3", "1"});
+  for (const std::string id : {"2-0", "3-0", "1-0", "2-0", "3-0"}) {
+    CHECK(f.read({"COUNT", "1", "CLAIM", "60000"}).find(bulk(id)) != std::string::npos);
+    f.run({"XNACK", "s", "g", "FAIL", "IDS", "1", id});
+  }
+  CHECK(after_restart(f) == contents(f.keyspace()));
+}
+
+TEST_CASE("xnack: no consumer has the entries, and none takes them with it") {
+  Group f;
+  f.run({"XNACK", "s", "g", "FAIL", "IDS", "1", "1"});
+  const std::string nobody(kStreamNobody);
+  CHECK(f.run({"XINFO", "CONSUMERS", "s", "g"}).starts_with("*1\r\n"));
+  play_and_restart(f, {
+                          {{"XPENDING", "s", "g", "-", "+", "1"},
+                           "*1\r\n*4\r\n" + bulk("1-0") + bulk("") + ":-1\r\n:1\r\n"},
+                          {{"XPENDING", "s", "g", "-", "+", "1", nobody}, "*0\r\n"},
+                          {{"XGROUP", "DELCONSUMER", "s", "g", nobody}, ":0\r\n"},
+                          {{"XGROUP", "DELCONSUMER", "s", "g", "released"}, ":0\r\n"},
+                      });
+  CHECK(row(f, "1") == held("1-0", "", "1"));
+  // Entry 2 is as version 0.2.0 released it, and entry 3 belongs to a consumer of that name.
+  f.run({"XCLAIM", "s", "g", "released", "0", "2", "TIME", "0", "JUSTID"});
+  f.run({"XREADGROUP", "GROUP", "g", "released", "STREAMS", "s", ">"});
+  play_and_restart(f, {{{"XGROUP", "DELCONSUMER", "s", "g", "released"}, ":1\r\n"}});
+  CHECK(row(f, "2") == held("2-0", "", "1"));
+  CHECK(row(f, "3").empty());
+}
+
+TEST_CASE("xreadgroup: a wait with CLAIM lasts until something can be claimed") {
+  Group f;
+  f.read({});
+  f.run({"XACK", "s", "g", "2", "3"});
   TestClient& waits = f.connect();
-  waits.send({"XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "CLAIM", "300", "STREAMS", "s", ">"});
-  CHECK(waits.received(200).empty());
-  CHECK(waits.received(200) == "*-1\r\n");
-  CHECK(
-      waits
-          .run({"XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "CLAIM", "300", "STREAMS", "s", ">"})
-          .starts_with("*1\r\n*2\r\n" + bulk("s") + "*3\r\n"));
-  // Entries that are given back, or new, end it at once.
-  waits.send({"XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "CLAIM", "300", "STREAMS", "s", ">"});
+  const auto wait = [&](const char* block_ms, const char* idle_ms) {
+    waits.send({"XREADGROUP", "GROUP", "g", "c", "BLOCK", block_ms, "CLAIM", idle_ms, "STREAMS",
+                "s", ">"});
+  };
+  const auto gets = [&](const std::string& id, int64_t ms) {
+    return waits.received(ms).find(bulk(id)) != std::string::npos;
+  };
+  wait("0", "500");
+  CHECK(waits.received(400).empty());
+  CHECK(gets("1-0", 250));
+  // Entries that are released, backdated or new end it at once.
+  wait("0", "9000");
   CHECK(waits.received(50).empty());
+  f.run({"XNACK", "s", "g", "FAIL", "IDS", "1", "1"});
+  CHECK(gets("1-0", 5));
+  wait("0", "9000");
+  CHECK(waits.received(50).empty());
+  f.run({"XCLAIM", "s", "g", "a", "0", "1", "IDLE", "9000"});
+  CHECK(gets("1-0", 5));
+  f.run({"XACK", "s", "g", "1"});
+  wait("0", "0");
+  CHECK(waits.received(1000).empty());
   f.run({"XADD", "s", "4", "f", "v"});
   CHECK(waits.received(5) == claimed({{"4-0", 0, 0}}));
+  // A deleted entry is never claimed, and the timeout runs on while the reader looks again.
+  f.run({"XDEL", "s", "4"});
+  for (const char* idle_ms : {"100", "9223372036854775807"}) {
+    wait("1000", idle_ms);
+    CHECK(waits.received(900).empty());
+    CHECK(waits.received(200) == "*-1\r\n");
+  }
+}
+
+TEST_CASE("xread: BLOCK does not wait in a script") {
+  Group f;
+  const auto call = [&](const std::string& words) {
+    return f.run({"EVAL", "return redis.call(" + words + ")", "1", "s"});
+  };
+  CHECK(call("'XREAD', 'BLOCK', 0, 'STREAMS', 's', '$'") == "$-1\r\n");
+  const std::string read = "'XREADGROUP', 'GROUP', 'g', 'a', 'BLOCK', 0, 'STREAMS', 's', '>'";
+  CHECK(call(read).find(bulk("3-0")) != std::string::npos);
+  CHECK(call(read) == "$-1\r\n");
 }
 
 }  // namespace holdfast::streams_release_test

@@ -186,7 +186,7 @@ TEST_CASE("rdb file: what a stream's consumers gave back stays pending") {
   const std::vector<std::string> record = {"XIDMPRECORD", "p", "i", "2-1"};
   const std::vector<std::string> ask = {"XPENDING", "g"};
   const std::string of_c = "0 s *4 :1 $3 1-1 $3 1-1 *1 *2 $1 c $1 1 |end|";
-  const std::string released = "0 s *4 :1 $3 1-1 $3 1-1 *1 *2 $8 released $1 1 |end|";
+  const std::string released = "0 s *4 :1 $3 1-1 $3 1-1 *0 |end|";
   CHECK(read(file("REDIS0013", key(26, "s", head + consumer + producers)), 9, ask) == of_c);
   const std::string none = length(0);
   CHECK(read(file("REDIS0014", key(27, "s", head + consumer + none + producers)), 9, ask) == of_c);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "store/collection.h"
 #include "store/rdb/rdb_value.h"
 #include "store/types/stream/stream_effects.h"
 

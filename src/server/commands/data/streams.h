@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -64,6 +65,20 @@ std::string no_such_group(const Call& c);
 // The group of "key group ...". Replies WRONGTYPE, or that there is no such key or group.
 bool find_group(CommandContext& c, FoundGroup* found);
 
+// The consumers that clients see, which are all but kStreamNobody; how many they are; and the one
+// of a name, or null.
+inline auto shown_consumers(const StreamGroup& group) {
+  return group.consumers |
+         std::views::filter([](const auto& named) { return named.first != kStreamNobody; });
+}
+inline size_t count_shown_consumers(const StreamGroup& group) {
+  return group.consumers.size() - group.consumers.count(kStreamNobody);
+}
+inline const StreamConsumers::value_type* shown_consumer(const StreamGroup& group,
+                                                         std::string_view name) {
+  return name == kStreamNobody ? nullptr : group.consumer(name);
+}
+
 // Emits kStreamGroupCreate or kStreamGroupSet.
 void set_group(CommandContext& c, EffectType effect, const KeyRef& key, std::string_view name,
                const StreamId& last, int64_t entries_read);
@@ -89,6 +104,14 @@ void consumer_asks(CommandContext& c, FoundGroup& found, std::string_view consum
 // `active`: the consumer counts as active now.
 void begin_claim(std::string& operands, const CommandContext& c, const FoundGroup& found,
                  std::string_view consumer, bool active, int64_t delivered_ms);
+
+struct ClaimedEntry {
+  StreamId id;
+  uint64_t deliveries;
+};
+// The entries have no owner from now on, and wait in this order behind those that have none
+// already. REQUIRES: no id is there twice.
+void release_entries(CommandContext& c, FoundGroup& found, std::vector<ClaimedEntry> entries);
 
 // --- entries that go, and groups that know them: streams_delete.cc ---
 

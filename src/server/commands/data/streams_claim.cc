@@ -24,10 +24,23 @@ struct ClaimOptions {
   std::vector<StreamId> ids;
 };
 
-struct Claimed {
-  StreamId id;
-  uint64_t deliveries;
-};
+// One effect gives them all to the consumer.
+void emit_claim(CommandContext& c, const FoundGroup& found, std::string_view consumer,
+                int64_t delivered_ms, std::span<const ClaimedEntry> entries) {
+  std::string& operands = c.operands();
+  begin_claim(operands, c, found, consumer, consumer != kStreamNobody, delivered_ms);
+  StreamIdWriter writer(operands);
+  for (const ClaimedEntry& entry : entries) {
+    writer.put(entry.id);
+    put_varint(operands, entry.deliveries);
+  }
+  c.edit(EffectType::kStreamClaim, found.key, operands);
+}
+
+// Anybody may claim a released entry, whatever the minimum is.
+bool is_idle(const CommandContext& c, const StreamPending& pending, int64_t min_idle_ms) {
+  return min_idle_ms <= 0 || c.now_ms - pending.delivered_ms >= min_idle_ms || pending.released();
+}
 
 // Claims, gathered for one effect.
 class Claims {
@@ -37,13 +50,13 @@ class Claims {
 
   void claim(const StreamId& id, uint64_t deliveries) { claimed_.push_back({id, deliveries}); }
   void drop(const StreamId& id) { dropped_.push_back(id); }
-  const std::vector<Claimed>& claimed() const { return claimed_; }
+  const std::vector<ClaimedEntry>& claimed() const { return claimed_; }
   const std::vector<StreamId>& dropped() const { return dropped_; }
 
   // Makes it so, and forgets it; what was found is found anew.
   void emit() {
     if (claimed_.empty() && dropped_.empty()) return;
-    emit_claimed();
+    if (!claimed_.empty()) emit_claim(c_, found_, consumer_, delivered_ms_, claimed_);
     if (!dropped_.empty()) acknowledge(c_, found_.key, found_.name, dropped_);
     claimed_.clear();
     dropped_.clear();
@@ -51,23 +64,11 @@ class Claims {
   }
 
  private:
-  void emit_claimed() {
-    if (claimed_.empty()) return;
-    std::string& operands = c_.operands();
-    begin_claim(operands, c_, found_, consumer_, true, delivered_ms_);
-    StreamIdWriter writer(operands);
-    for (const Claimed& claimed : claimed_) {
-      writer.put(claimed.id);
-      put_varint(operands, claimed.deliveries);
-    }
-    c_.edit(EffectType::kStreamClaim, found_.key, operands);
-  }
-
   CommandContext& c_;
   FoundGroup& found_;
   const std::string_view consumer_;
   const int64_t delivered_ms_;
-  std::vector<Claimed> claimed_;
+  std::vector<ClaimedEntry> claimed_;
   std::vector<StreamId> dropped_;
 };
 
@@ -122,9 +123,7 @@ bool claims(const CommandContext& c, const ClaimOptions& options, const StreamPe
   if (pending == nullptr) {
     if (!options.force) return false;
   } else {
-    if (options.min_idle_ms > 0 && c.now_ms - pending->delivered_ms < options.min_idle_ms) {
-      return false;
-    }
+    if (!is_idle(c, *pending, options.min_idle_ms)) return false;
     *deliveries = pending->deliveries;
   }
   if (options.deliveries >= 0) {
@@ -227,7 +226,7 @@ StreamId choose_claims(CommandContext& c, const AutoclaimOptions& options, const
       --wanted;
       continue;
     }
-    if (options.min_idle_ms > 0 && c.now_ms - pending.delivered_ms < options.min_idle_ms) continue;
+    if (!is_idle(c, pending, options.min_idle_ms)) continue;
     const uint64_t count = pending.deliveries;
     chosen->claim(at.id(), options.just_ids ? count : StreamPending::next_count(count));
     --wanted;
@@ -247,7 +246,7 @@ void xautoclaim_command(CommandContext& c) {
   c.reply.array(3);
   reply_stream_id(c.reply, next);
   c.reply.array(chosen.claimed().size());
-  for (const Claimed& claimed : chosen.claimed()) {
+  for (const ClaimedEntry& claimed : chosen.claimed()) {
     reply_claimed(c.reply, *found.stream, claimed.id, options.just_ids);
   }
   c.reply.array(chosen.dropped().size());
@@ -292,11 +291,11 @@ void xnack_command(CommandContext& c) {
   }
   ReleaseOptions options;
   if (!parse_xclaim_options(c, &options)) return;
+  std::vector<StreamId> ids;
+  if (!stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
   std::map<StreamId, uint64_t> released;  // and how often it was handed out
   int64_t count = 0;
-  for (size_t i = 0; i < options.ids.count; ++i) {
-    StreamId id;
-    if (!stream_id_argument(c, options.ids.first + i, &id)) return;
+  for (const StreamId& id : ids) {
     const StreamPending* pending = found.group->pending.find(id);
     if (pending == nullptr && !(options.force && found.stream->contains(id))) continue;
     const auto [at, added] = released.try_emplace(id, pending == nullptr ? 0 : pending->deliveries);
@@ -311,15 +310,13 @@ void xnack_command(CommandContext& c) {
     ++count;
   }
   c.reply.integer(count);
-  if (count == 0) return;
-  std::string& operands = c.operands();
-  begin_claim(operands, c, found, kStreamNobody, false, 0);
-  StreamIdWriter writer(operands);
-  for (const auto& [id, deliveries] : released) {
-    writer.put(id);
-    put_varint(operands, deliveries);
+  // An entry that is named twice takes the later place.
+  std::vector<ClaimedEntry> entries;
+  for (const StreamId& id : std::views::reverse(ids)) {
+    if (const auto named = released.extract(id)) entries.push_back({id, named.mapped()});
   }
-  c.edit(EffectType::kStreamClaim, found.key, operands);
+  std::ranges::reverse(entries);
+  release_entries(c, found, std::move(entries));
 }
 
 constexpr CommandSpec kXclaimCommands[] = {
@@ -343,6 +340,25 @@ constexpr CommandSpec kXclaimCommands[] = {
 };
 
 }  // namespace
+
+// Ids that ascend share a turn, and so an effect.
+void release_entries(CommandContext& c, FoundGroup& found, std::vector<ClaimedEntry> entries) {
+  if (entries.empty()) return;
+  // With very long names it is better to lose the order within one call than to refuse it.
+  if (repeats_too_much(
+          c, repeated_bytes(found.key.bytes.size() + found.name.size(), entries.size()))) {
+    std::ranges::sort(entries, {}, &ClaimedEntry::id);
+  }
+  const auto* nobody = found.group->consumer(kStreamNobody);
+  int64_t turn = nobody == nullptr ? 0 : nobody->second.latest_delivery_ms;
+  for (auto first = entries.begin(); first != entries.end();) {
+    const auto end = std::ranges::is_sorted_until(first, entries.end(), {}, &ClaimedEntry::id);
+    if (turn < INT64_MAX) ++turn;  // RESTORE takes any time.
+    emit_claim(c, found, kStreamNobody, turn, {first, end});
+    first = end;
+  }
+  found.find(c.find_write(found.key));
+}
 
 std::span<const CommandSpec> stream_claim_rows() { return kXclaimCommands; }
 

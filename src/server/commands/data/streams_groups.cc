@@ -111,17 +111,29 @@ void xgroup_destroy_command(CommandContext& c) {
 void xgroup_createconsumer_command(CommandContext& c) {
   FoundGroup found;
   if (!find_group_of_stream(c, &found)) return;
-  const bool there = found.group->consumer(c.args[4]) != nullptr;
+  const bool there = c.args[4] == kStreamNobody || found.group->consumer(c.args[4]) != nullptr;
   if (!there) consumer_asks(c, found, c.args[4]);
   c.reply.integer(there ? 0 : 1);
+}
+
+// What version 0.2.0 has released is with an ordinary consumer, and must not go with it.
+void keep_released_entries(CommandContext& c, FoundGroup& found) {
+  std::vector<ClaimedEntry> entries;
+  for (const StreamId& id : found.group->ids_of(*found.group->consumer(kStreamNobodyOf02))) {
+    const StreamPending& pending = *found.group->pending.find(id);
+    if (was_released(kStreamNobodyOf02, pending.delivered_ms)) {
+      entries.push_back({id, pending.deliveries});
+    }
+  }
+  release_entries(c, found, std::move(entries));
 }
 
 void xgroup_delconsumer_command(CommandContext& c) {
   FoundGroup found;
   if (!find_group_of_stream(c, &found)) return;
-  const auto* consumer = found.group->consumer(c.args[4]);
-  if (consumer == nullptr) return c.reply.integer(0);
-  c.reply.integer(static_cast<int64_t>(consumer->second.pending.size()));
+  if (shown_consumer(*found.group, c.args[4]) == nullptr) return c.reply.integer(0);
+  if (c.args[4] == kStreamNobodyOf02 && !c.from_source()) keep_released_entries(c, found);
+  c.reply.integer(static_cast<int64_t>(found.group->consumer(c.args[4])->second.pending.size()));
   std::string& operands = c.operands();
   put_bytes(operands, found.name);
   put_bytes(operands, c.args[4]);
@@ -160,7 +172,7 @@ void reply_summary(CommandContext& c, const StreamGroup& group) {
   reply_stream_id(c.reply, group.pending.last().id());
   const ReplyWriter::Late consumers = c.reply.late();
   uint64_t count = 0;
-  for (const auto& [name, consumer] : group.consumers) {
+  for (const auto& [name, consumer] : shown_consumers(group)) {
     if (consumer.pending.empty()) continue;
     c.reply.array(2);
     c.reply.bulk(name);
@@ -195,11 +207,12 @@ bool parse_xgroup_options(CommandContext& c, PendingOptions* options) {
 bool reply_pending(CommandContext& c, const PendingOptions& options, const StreamId& id,
                    const StreamPending& pending) {
   const int64_t idle_ms = c.now_ms - pending.delivered_ms;
-  if (options.min_idle_ms != 0 && idle_ms < options.min_idle_ms) return false;
+  const bool released = pending.released();
+  if (options.min_idle_ms != 0 && idle_ms < options.min_idle_ms && !released) return false;
   c.reply.array(4);
   reply_stream_id(c.reply, id);
-  c.reply.bulk(pending.consumer->first);
-  c.reply.integer(std::max<int64_t>(idle_ms, 0));
+  c.reply.bulk(pending.owner());
+  c.reply.integer(released ? -1 : std::max<int64_t>(idle_ms, 0));
   c.reply.integer(static_cast<int64_t>(pending.deliveries));
   return true;
 }
@@ -228,7 +241,7 @@ void xpending_command(CommandContext& c) {
   if (options.consumer_at == 0) {
     return reply_pending_of(c, options, *found.group, found.group->pending);
   }
-  const auto* consumer = found.group->consumer(c.args[options.consumer_at]);
+  const auto* consumer = shown_consumer(*found.group, c.args[options.consumer_at]);
   if (consumer == nullptr) return c.reply.array(0);
   reply_pending_of(c, options, *found.group, consumer->second.pending);
 }

@@ -80,7 +80,7 @@ void reply_edge(ReplyWriter& reply, const Stream& stream, std::string_view name,
 uint64_t shown(uint64_t size, uint64_t most) { return most == 0 ? size : std::min(size, most); }
 
 void reply_pending_times(ReplyWriter& reply, const StreamPending& pending) {
-  reply.integer(pending.delivered_ms);
+  reply.integer(pending.since_ms());
   reply.integer(static_cast<int64_t>(pending.deliveries));
 }
 
@@ -106,24 +106,30 @@ void reply_full_consumer(ReplyWriter& reply, const StreamGroup& group,
 void reply_full_group(ReplyWriter& reply, const Stream& stream,
                       const StreamGroups::value_type& named, uint64_t most) {
   const StreamGroup& group = named.second;
-  reply.map(7);
+  // Like the fields of producers, this one is left out for those who do not use the feature.
+  const auto* nobody = group.consumer(kStreamNobody);
+  const uint64_t released = nobody == nullptr ? 0 : nobody->second.pending.size();
+  reply.map(released == 0 ? 7 : 8);
   reply.bulk("name");
   reply.bulk(named.first);
   id_field(reply, "last-delivered-id", group.last_id);
   entries_read_and_lag(reply, stream, group);
   number(reply, "pel-count", group.pending.size());
+  if (released != 0) number(reply, "nacked-count", released);
   reply.bulk("pending");
   uint64_t left = shown(group.pending.size(), most);
   reply.array(left);
   for (auto at = group.pending.first(); left > 0; at.next(), --left) {
     reply.array(4);
     reply_stream_id(reply, at.id());
-    reply.bulk(at.value().consumer->first);
+    reply.bulk(at.value().owner());
     reply_pending_times(reply, at.value());
   }
   reply.bulk("consumers");
-  reply.array(group.consumers.size());
-  for (const auto& consumer : group.consumers) reply_full_consumer(reply, group, consumer, most);
+  reply.array(count_shown_consumers(group));
+  for (const auto& consumer : shown_consumers(group)) {
+    reply_full_consumer(reply, group, consumer, most);
+  }
 }
 
 void reply_full(ReplyWriter& reply, const Stream& stream, uint64_t most) {
@@ -167,7 +173,7 @@ void xinfo_groups_command(CommandContext& c) {
     c.reply.map(6);
     c.reply.bulk("name");
     c.reply.bulk(name);
-    number(c.reply, "consumers", group.consumers.size());
+    number(c.reply, "consumers", count_shown_consumers(group));
     number(c.reply, "pending", group.pending.size());
     id_field(c.reply, "last-delivered-id", group.last_id);
     entries_read_and_lag(c.reply, *stream, group);
@@ -179,8 +185,8 @@ void xinfo_consumers_command(CommandContext& c) {
   if (stream == nullptr) return;
   const StreamGroup* group = stream->group(c.args[3]);
   if (group == nullptr) return c.fail(no_such_group(c));
-  c.reply.array(group->consumers.size());
-  for (const auto& [name, consumer] : group->consumers) {
+  c.reply.array(count_shown_consumers(*group));
+  for (const auto& [name, consumer] : shown_consumers(*group)) {
     const bool was_active = consumer.active_ms != StreamConsumer::kNever;
     c.reply.map(4);
     c.reply.bulk("name");

@@ -4,17 +4,17 @@
 // far the group has come. ">" asks for entries that nobody has got yet; any other id for those that
 // this consumer has got and not acknowledged.
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 #include "resp/help.h"
 #include "server/commands/data/repeated_names.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/rows.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {
-
-constexpr int64_t kLeastWaitMs = 100;  // with CLAIM, however short the time is
 
 struct ReadOptions {
   bool grouped = false;
@@ -31,6 +31,8 @@ struct ReadStream {
   KeyRef key;
   StreamId after;
   bool fresh = false;  // ">"
+  // With CLAIM: the earliest delivery that is not long enough ago, or now if there is none.
+  int64_t next_idle_since_ms = 0;
 };
 
 bool fail_without_group(CommandContext& c, std::string_view option) {
@@ -52,10 +54,6 @@ bool parse_xread_options(CommandContext& c, ReadOptions* options) {
   for (size_t i = 1; i < c.argc() && options->streams_at == 0; ++i) {
     const size_t more = c.argc() - i - 1;
     if (c.is(i, "block") && more > 0) {
-      if (c.in_script()) {
-        return refuse(c, "ERR " + std::string(c.args[0]) +
-                             " command is not allowed with BLOCK option from scripts");
-      }
       if (!timeout_argument(c, ++i, &options->timeout_ms)) return false;
     } else if (c.is(i, "count") && more > 0) {
       int64_t count;
@@ -214,26 +212,35 @@ uint64_t read_fresh(CommandContext& c, const ReadOptions& options, const FoundGr
 }
 
 struct IdleEntry {
+  bool owned;
   int64_t delivered_ms;
   StreamId id;
-  uint64_t deliveries;
+  const StreamPending* pending;
   auto operator<=>(const IdleEntry&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
-// What has been pending for long enough, whoever has it, the longest first.
+// What has been pending for long enough: released entries in their turns, and then the others,
+// whoever has them, the longest first.
 std::vector<IdleEntry> find_idle(const CommandContext& c, const ReadOptions& options,
-                                 const FoundGroup& found) {
-  std::vector<IdleEntry> idle;
+                                 const FoundGroup& found, ReadStream& read) {
+  std::vector<IdleEntry> heap, idle;
   if (options.min_idle_ms < 0) return idle;
+  read.next_idle_since_ms = c.now_ms;
   for (auto at = found.group->pending.first(); at; at.next()) {
     const StreamPending& pending = at.value();
-    if (c.now_ms - pending.delivered_ms < options.min_idle_ms) continue;
-    if (found.stream->contains(at.id())) {
-      idle.push_back({pending.delivered_ms, at.id(), pending.deliveries});
+    if (c.now_ms - pending.since_ms() < options.min_idle_ms) {
+      read.next_idle_since_ms = std::min(read.next_idle_since_ms, pending.since_ms());
+      continue;
     }
+    const bool owned = !was_released(pending.consumer->first, pending.delivered_ms);
+    heap.push_back({owned, pending.delivered_ms, at.id(), &pending});
   }
-  std::sort(idle.begin(), idle.end());
-  if (options.count != 0 && idle.size() > options.count) idle.resize(options.count);
+  // Only those whose turn it is are looked up in the stream, because their pages may be cold.
+  std::ranges::make_heap(heap, std::greater());
+  for (; !heap.empty() && (options.count == 0 || idle.size() < options.count); heap.pop_back()) {
+    std::ranges::pop_heap(heap, std::greater());
+    if (found.stream->contains(heap.back().id)) idle.push_back(heap.back());
+  }
   return idle;
 }
 
@@ -248,10 +255,10 @@ void claim_idle(CommandContext& c, FoundGroup& found, std::string_view consumer,
     StreamIterator entry(*found.stream, each.id, each.id);
     entry.next();
     reply_entry(c.reply, entry, 4);
-    c.reply.integer(c.now_ms - each.delivered_ms);
-    c.reply.integer(static_cast<int64_t>(each.deliveries));
+    c.reply.integer(c.now_ms - each.pending->since_ms());
+    c.reply.integer(static_cast<int64_t>(each.pending->deliveries));
     writer.put(each.id);
-    put_varint(operands, StreamPending::next_count(each.deliveries));
+    put_varint(operands, StreamPending::next_count(each.pending->deliveries));
   }
   c.edit(EffectType::kStreamClaim, found.key, operands);
   found.find(c.find_write(found.key));
@@ -287,7 +294,7 @@ void read_history(CommandContext& c, const ReadOptions& options, const FoundGrou
   if (delivered) c.edit(EffectType::kStreamClaim, found.key, operands);
 }
 
-bool read_for_group(CommandContext& c, const ReadOptions& options, const ReadStream& read) {
+bool read_for_group(CommandContext& c, const ReadOptions& options, ReadStream& read) {
   FoundGroup found{read.key, c.args[options.group_at]};
   if (!found.find(c.find_write(read.key))) return false;
   const std::string_view consumer = c.args[options.group_at + 1];
@@ -297,7 +304,7 @@ bool read_for_group(CommandContext& c, const ReadOptions& options, const ReadStr
     read_history(c, options, found, consumer, read.after);
     return true;
   }
-  const std::vector<IdleEntry> idle = find_idle(c, options, found);
+  const std::vector<IdleEntry> idle = find_idle(c, options, found, read);
   if (idle.empty() && !has_fresh(found)) return false;
   begin_stream(c, read);
   const ReplyWriter::Late entries = c.reply.late();
@@ -311,8 +318,8 @@ bool read_for_group(CommandContext& c, const ReadOptions& options, const ReadStr
   return true;
 }
 
-// The command runs again when something is added to one of the streams. "$" and "+" mean what they
-// mean now.
+// The command runs again when something is added to one of the streams or released there, and with
+// CLAIM when an entry may have been pending for long enough. "$" and "+" mean what they mean now.
 void wait_for_entries(CommandContext& c, const ReadOptions& options,
                       const std::vector<ReadStream>& reads) {
   std::vector<std::string_view> args(c.args.begin(), c.args.end());
@@ -324,13 +331,13 @@ void wait_for_entries(CommandContext& c, const ReadOptions& options,
   const auto on_timeout = [](ReplyWriter& reply) { reply.null_array(); };
   // Who reads for a group is told when the key, or the group, is gone.
   const AwaitedKeys awaited{ObjectType::kStream, on_timeout, options.grouped};
-  // Nobody tells when something has been pending for long enough: the client asks again by then.
-  int64_t timeout_ms = options.timeout_ms;
-  if (options.min_idle_ms >= 0) {
-    const int64_t most = std::max(options.min_idle_ms, kLeastWaitMs);
-    timeout_ms = timeout_ms == 0 ? most : std::min(timeout_ms, most);
-  }
-  c.block_on(c.args.subspan(options.streams_at, options.streams), timeout_ms, awaited, args);
+  c.block_on(c.args.subspan(options.streams_at, options.streams), options.timeout_ms, awaited,
+             args);
+  if (options.min_idle_ms < 0) return;
+  const int64_t since_ms =
+      std::ranges::min(reads, {}, &ReadStream::next_idle_since_ms).next_idle_since_ms;
+  const int64_t due_ms = since_ms + std::min(options.min_idle_ms, INT64_MAX - since_ms);
+  c.server.blocked_keys().look_again_at(*c.origin.key_wait(), due_ms);
 }
 
 // XREAD and XREADGROUP.
@@ -347,7 +354,7 @@ void xread_command(CommandContext& c) {
   const uint64_t start = c.reply.output().position();
   const ReplyWriter::Late streams = c.reply.late();
   uint64_t replied = 0;
-  for (const ReadStream& read : reads) {
+  for (ReadStream& read : reads) {
     const bool any =
         grouped ? read_for_group(c, options, read) : read_xread_entries(c, options, read);
     if (any) ++replied;

@@ -50,6 +50,8 @@ struct StreamConsumer {
   // is: an effect that names the consumer carries it along.
   mutable int64_t seen_ms = 0;
   int64_t active_ms = kNever;  // when it last got some
+  // No entry of its own has a later time. It is not stored, so copies may differ in it.
+  int64_t latest_delivery_ms = 0;
   IdTree<Nothing> pending;
 
   static constexpr int64_t kNever = -1;
@@ -68,6 +70,12 @@ struct StreamPending {
   uint64_t deliveries;
   StreamConsumers::value_type* consumer;
 
+  // Whether it has no owner (kStreamNobody). Then delivered_ms is its turn.
+  bool released() const { return consumer->first == kStreamNobody; }
+  // The owner and the time of delivery, as clients see them.
+  std::string_view owner() const { return released() ? "" : std::string_view(consumer->first); }
+  int64_t since_ms() const { return released() ? 0 : delivered_ms; }
+
   // The count after one more delivery. It stays at the maximum, where XNACK FATAL puts it.
   static uint64_t next_count(uint64_t deliveries) {
     return deliveries < INT64_MAX ? deliveries + 1 : INT64_MAX;
@@ -85,6 +93,8 @@ struct StreamGroup {
 
   // Null when there is none.
   const StreamConsumers::value_type* consumer(std::string_view name) const;
+  // The ids of a consumer in ascending order, but those of kStreamNobody in their turns.
+  std::vector<StreamId> ids_of(const StreamConsumers::value_type& owner) const;
   // Keep the tags as what is pending.
   void add_tag(const StreamId& id, const StreamPending& entry);
   void drop_tag(const StreamId& id, const StreamPending& entry);

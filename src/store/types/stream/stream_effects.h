@@ -53,6 +53,16 @@ inline bool adds_pending(EffectType type) {
   return type == EffectType::kStreamRead || type == EffectType::kStreamClaim;
 }
 
+// Whether the operands of kStreamClaim leave its entries idle already, as XNACK and XCLAIM IDLE do.
+inline bool claim_is_backdated(std::string_view operands) {
+  Reader in(operands);
+  in.sized_bytes();  // the group
+  in.sized_bytes();  // the consumer
+  const uint64_t seen_ms = in.varint();
+  in.fixed<uint8_t>();  // whether it was active
+  return in.varint() < seen_ms;
+}
+
 // A number that may be -1.
 inline void put_count_or_none(std::string& out, int64_t value) {
   put_varint(out, static_cast<uint64_t>(value) + 1);

@@ -1,4 +1,5 @@
 // See stream.h. Groups, consumers, what is pending.
+#include <algorithm>
 #include <cstring>
 
 #include "base/codec.h"
@@ -10,6 +11,19 @@ namespace holdfast {
 const StreamConsumers::value_type* StreamGroup::consumer(std::string_view name) const {
   const auto at = consumers.find(name);
   return at == consumers.end() ? nullptr : &*at;
+}
+
+std::vector<StreamId> StreamGroup::ids_of(const StreamConsumers::value_type& owner) const {
+  std::vector<StreamId> ids;
+  ids.reserve(owner.second.pending.size());
+  for (auto at = owner.second.pending.first(); at; at.next()) ids.push_back(at.id());
+  if (owner.first != kStreamNobody) return ids;
+  std::vector<std::pair<int64_t, StreamId>> turns;
+  turns.reserve(ids.size());
+  for (const StreamId& id : ids) turns.emplace_back(pending.find(id)->delivered_ms, id);
+  std::ranges::sort(turns);
+  for (size_t i = 0; i < ids.size(); ++i) ids[i] = turns[i].second;
+  return ids;
 }
 
 void StreamGroup::add_tag(const StreamId& id, const StreamPending& entry) {
@@ -78,6 +92,7 @@ void Stream::drop_consumer(StreamGroup& group, std::string_view name) {
 
 void Stream::assign(StreamGroup& group, StreamConsumers::value_type& consumer, const StreamId& id,
                     int64_t delivered_ms, uint64_t deliveries) {
+  consumer.second.latest_delivery_ms = std::max(consumer.second.latest_delivery_ms, delivered_ms);
   const auto [pending, added] = group.pending.insert(id, {delivered_ms, deliveries, &consumer});
   if (added) {
     group.add_tag(id, *pending);

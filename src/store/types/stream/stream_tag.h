@@ -25,8 +25,17 @@ struct StreamTag {
 inline constexpr std::string_view kStreamProducers("\0producers", 10);
 inline constexpr uint64_t kProducersDuration = 100, kProducersMaxSize = 100;  // as in Redis
 
-// Redis leaves the entries that XNACK gives back without an owner. Here every pending entry has
-// one, so they belong to a consumer of this name, with a delivery time of 0 that any claim accepts.
-inline constexpr std::string_view kStreamNobody = "released";
+// An entry that XNACK has released has no owner, and waits behind those released before it. It is
+// kept with a consumer of this name, which clients do not see, and its time of delivery is its
+// turn: 1, 2 and so on, with equal turns in the order of their ids. Servers that know nothing of
+// this take it for an entry that has been idle since 1970, and so let anybody claim it too.
+inline constexpr std::string_view kStreamNobody = "holdfast:released";
+// Version 0.2.0 gave them to an ordinary consumer, all with the time 0.
+inline constexpr std::string_view kStreamNobodyOf02 = "released";
+
+// Whether XNACK of any version has left an entry so.
+inline bool was_released(std::string_view consumer, int64_t delivered_ms) {
+  return consumer == kStreamNobody || (delivered_ms == 0 && consumer == kStreamNobodyOf02);
+}
 
 }  // namespace holdfast

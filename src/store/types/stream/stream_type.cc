@@ -44,14 +44,15 @@ void put_length_id(const StreamId& id, std::string* out) {
 }
 
 // `logged`, here and below: the stream's log has the pending entries, so they are left out.
-void put_consumer(const StreamConsumers::value_type& consumer, uint8_t rdb_type, bool logged,
-                  std::string* out) {
+void put_consumer(const StreamGroup& group, const StreamConsumers::value_type& consumer,
+                  uint8_t rdb_type, bool logged, std::string* out) {
   const StreamConsumer& state = consumer.second;
   put_rdb_string(consumer.first, out);
   put_fixed(*out, state.seen_ms);
   if (rdb_type >= kRdbWithActive) put_fixed(*out, state.active_ms);
   put_rdb_length(logged ? 0 : state.pending.size(), out);
-  for (auto at = state.pending.first(); at && !logged; at.next()) put_raw_id(at.id(), out);
+  if (logged) return;
+  for (const StreamId& id : group.ids_of(consumer)) put_raw_id(id, out);
 }
 
 void put_group(std::string_view name, const StreamGroup& group, uint8_t rdb_type, bool logged,
@@ -65,8 +66,13 @@ void put_group(std::string_view name, const StreamGroup& group, uint8_t rdb_type
     put_fixed(*out, at.value().delivered_ms);
     put_rdb_length(at.value().deliveries, out);
   }
-  put_rdb_length(group.consumers.size(), out);
-  for (const auto& consumer : group.consumers) put_consumer(consumer, rdb_type, logged, out);
+  // Other servers would show the holder of released entries, so they get it only if it has some.
+  const auto* unused = rdb_type < kRdbWithActive ? group.consumer(kStreamNobody) : nullptr;
+  if (unused != nullptr && !unused->second.pending.empty()) unused = nullptr;
+  put_rdb_length(group.consumers.size() - (unused != nullptr ? 1 : 0), out);
+  for (const auto& consumer : group.consumers) {
+    if (&consumer != unused) put_consumer(group, consumer, rdb_type, logged, out);
+  }
 }
 
 void put_groups(const Stream& stream, uint8_t rdb_type, bool logged, std::string* out) {
@@ -205,7 +211,9 @@ bool take_consumer(Reader& in, uint8_t rdb_type, bool logged, StreamGroup* group
     StreamPending* pending = group->pending.find(id);
     if (pending == nullptr || pending->consumer != nullptr) return false;
     pending->consumer = consumer;
-    consumer->second.pending.insert(id, {});
+    StreamConsumer& state = consumer->second;
+    state.pending.insert(id, {});
+    state.latest_delivery_ms = std::max(state.latest_delivery_ms, pending->delivered_ms);
   }
   return true;
 }
