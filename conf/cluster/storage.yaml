@@ -26,6 +26,7 @@ cluster:
 # resp.password: ""
 # resp.plain: no
 # cluster.secret: ""
+# cluster.label_copy: s1.label # with it, the node notices a wrong or missing disk
 # tls:
 #   cert_file: /etc/holdfast/machine1.pem
 #   ca_file: /etc/holdfast/ca.crt

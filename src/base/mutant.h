@@ -81,6 +81,7 @@ enum class Mutant {
   kTruncateOverlap,        // I26
   kReadWithoutLease,       // I21
   kLeaveForOldView,        // I26
+  kBusyIsLeader,           // I48
   // Of a cluster: what the simulation of whole nodes is to catch.
   kOfClusters = 200,     //
   kReplyBeforeCommit,    // I1
@@ -163,6 +164,14 @@ enum class Mutant {
   kSearchOnTheSpot,  // C32
   kMissMessages,     // C34
   kNoFence,          // C34
+  // Faults by which an operator's slip destroys data: docs/internals/BELONGING.md.
+  kOfSlips = 900,
+  kIgnoreLabel,      // L1
+  kMeetAnybody,      // L2
+  kShareWithNobody,  // L3
+  kFoundAgain,       // L4
+  kElectForgetful,   // L5
+  kCutCommitted,     // L5
 };
 
 #ifdef HOLDFAST_MUTANTS

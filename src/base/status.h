@@ -26,6 +26,7 @@ enum class Code : uint8_t {
   kUnavailable,  // may work later
   kStale,        // what the caller goes by has changed meanwhile
   kPoisoned,     // a flush failed earlier: nothing may be promised any more
+  kDenied,       // a password, a right or a certificate is refused
 };
 
 class [[nodiscard]] Status {
@@ -39,6 +40,7 @@ class [[nodiscard]] Status {
   static Status corrupt(std::string m) { return {Code::kCorrupt, std::move(m)}; }
   static Status stale(std::string m) { return {Code::kStale, std::move(m)}; }
   static Status unavailable(std::string m) { return {Code::kUnavailable, std::move(m)}; }
+  static Status denied(std::string m) { return {Code::kDenied, std::move(m)}; }
   // `what` plus the text of `error_number` (errno); the code follows from it.
   static Status from_errno(std::string what, int error_number);
 

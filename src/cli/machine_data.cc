@@ -12,6 +12,7 @@
 #include "cli/backup/scratch_server.h"
 #include "cli/shared_copy.h"
 #include "cli/tools.h"
+#include "node/belonging/label.h"
 #include "node/info_reply.h"
 #include "node/machine/machine.h"
 #include "node/machine/machine_layout.h"
@@ -116,6 +117,20 @@ Status copy_and_verify(const Options& options, uint32_t before, const std::strin
   return status.ok() ? from.stop() : status;
 }
 
+// The server stays the same deployment for the gateways in front of it.
+Status copy_identity(Disk& disk, const std::string& from, const std::vector<std::string>& stores) {
+  const Result<Label> old = Label::read(disk, label_path(from));
+  if (!old.ok() || old.value().identity == 0) return {};
+  for (const std::string& store : stores) {
+    Result<Label> label = Label::read(disk, label_path(store));
+    if (!label.ok()) return label.status();
+    label.value().identity = old.value().identity;
+    Status written = disk.replace_file(label_path(store), label.value().encode());
+    if (!written.ok()) return written;
+  }
+  return {};
+}
+
 Status convert(Disk& disk, Options options, uint32_t before) {
   if (options.mode != Mode::kStandalone) return Status::invalid("mode is not standalone");
   if (options.engine_type != EngineType::kDisk || disk.exists(options.data_dir + "/CURRENT")) {
@@ -140,8 +155,9 @@ Status convert(Disk& disk, Options options, uint32_t before) {
   ::dup2(output, STDOUT_FILENO);
   ::close(output);
   if (!copied.ok()) return copied;
-  return copy_shared(disk, old_stores,
-                     store_directories(new_dir.value(), options.machine_processes));
+  const auto new_stores = store_directories(new_dir.value(), options.machine_processes);
+  const Status labelled = copy_identity(disk, old_stores.front(), new_stores);
+  return labelled.ok() ? copy_shared(disk, old_stores, new_stores) : labelled;
 }
 
 bool keeps_stores(const Options& options) {

@@ -17,6 +17,7 @@
 #include "cli/tools.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/rocks_engine.h"
+#include "node/belonging/label.h"
 #include "node/cluster/kept_map.h"
 #include "node/machine/machine_layout.h"
 #include "replica/rescue.h"
@@ -58,6 +59,13 @@ Status mark_incomplete(Disk& disk, const std::string& directory) {
 Status remove_mark(Disk& disk, const std::string& directory) {
   const Status removed = disk.remove(directory + kRescueMark);
   return removed.ok() ? disk.sync_directory(directory) : removed;
+}
+
+// Gateways follow a group to its rescued copy. One shard of a cluster continues no deployment.
+Status pass_label_on(Disk& disk, const std::string& from, const std::string& to) {
+  const Result<Label> old = Label::read(disk, label_path(from));
+  if (!old.ok() || old.value().identity == 0 || old.value().role > Label::Role::kMember) return {};
+  return disk.replace_file(label_path(to), Label{after_rescue(old.value().identity)}.encode());
 }
 
 }  // namespace
@@ -130,6 +138,7 @@ ExitCode run_rescue(const RescueCommand& command) {
         opened.ok() ? rescue_shard(*source, found.value()[i], *target, wait_until) : opened;
     if (opened.ok()) target->close();
     Status status = rescued.status();
+    if (status.ok()) status = pass_label_on(disk, command.from, directory);
     if (status.ok()) {
       // Only one shard's log has them, but each rescued server needs its passwords.
       const Status shared = copy_shared(disk, {&command.from, 1}, {&directory, 1});

@@ -11,10 +11,17 @@
 #include "base/text/json_writer.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
+#include "node/info_reply.h"
 #include "resp/protocol/refusals.h"
 
 namespace holdfast {
 namespace {
+
+static_assert(kNewestFormat == StoreFormat::kOf03,
+              "the texts below name the releases that open it");
+
+constexpr std::string_view kOlderNode =
+    "a node or gateway has an older version: upgrade all of them first";
 
 struct WayBack {
   bool finished = false;
@@ -27,14 +34,18 @@ WayBack way_back(const std::vector<NodeRelease>& nodes) {
   uint32_t highest = 0;
   for (const NodeRelease& node : nodes) highest = std::max(highest, node.format);
   WayBack way;
-  if (highest >= static_cast<uint32_t>(kNewestFormat)) {
-    way.finished = true;
-    way.state = "finished; the way back is closed";
+  if (highest >= static_cast<uint32_t>(StoreFormat::kOf02)) {
+    way.finished = highest >= static_cast<uint32_t>(kNewestFormat);
+    way.state = way.finished ? "finished; the way back is closed"
+                             : "not finished; the way back is open to 0.2.0";
+    if (way.finished && std::ranges::count(nodes, "0.2.0", &NodeRelease::version) > 0) {
+      way.warning = "nodes of 0.2.0 have no labels, so gateways do not use them: upgrade them";
+    }
     if (std::ranges::count(nodes, "0.1.0", &NodeRelease::version) > 0) {
       way.warning = "nodes of 0.1.0 cannot read all that the others write: upgrade them";
     }
   } else if (highest == static_cast<uint32_t>(StoreFormat::kLastOf01)) {
-    way.state = "not finished; the way back is open to revision 82fd054 only";
+    way.state = "not finished; the way back is open to revision 82fd054 and later";
     if (std::ranges::count(nodes, "rocks", &NodeRelease::engine) > 0) {
       way.warning = "start no older release: engine rocks cannot keep it out";
     }
@@ -53,9 +64,17 @@ Result<RespValue> order_finish(const ServerChoice& server) {
     constexpr int kPatienceSeconds = 30;
     if (!at.ok()) return at.status();
     at.value()->wait_up_to(kPatienceSeconds);
+    // 0.2.0 would finish its own upgrade, and say OK.
+    const Result<RespValue> info = at.value()->ask({"INFO", "server"});
+    if (info.ok() && info_field(info.value().text, "holdfast_version") == "0.2.0") {
+      return RespValue{'-', std::string(kOlderNode), 0, {}};
+    }
     return at.value()->ask({"SHARD", "UPGRADE", "FINISH"});
   };
-  if (const auto leader = connect_to_leader(server); leader.ok()) return order(leader);
+  const Result<Credentials> credentials = server.credentials();
+  if (!credentials.ok()) return credentials.status();
+  ShardFinder finder(server, credentials.value());
+  if (const auto leader = finder.connect_to_leader(); leader.ok()) return order(leader);
   const Result<RespValue> reply = order(connect_to(server));
   const bool is_elsewhere = reply.ok() && parse_redirect(reply.value().text);
   return is_elsewhere ? order(connect_to(at_primary(server))) : reply;
@@ -68,11 +87,11 @@ ExitCode run_upgrade_finish(const UpgradeCommand& command) {
   if (!reply.ok()) return fail(ExitCode::kUnavailable, reply.status().message());
   const std::string& text = reply.value().text;
   if (text.starts_with("ERR unknown subcommand")) {
-    return fail(ExitCode::kUnhealthy,
-                "a node or gateway has an older version: upgrade all of them first");
+    return fail(ExitCode::kUnhealthy, std::string(kOlderNode));
   }
   if (reply.value().error()) return fail(ExitCode::kUnhealthy, text);
-  say("The upgrade is finished. No earlier release can open this data any more.");
+  say("The upgrade is finished. No release older than that of the nodes can open this data any "
+      "more.");
   return ExitCode::kOk;
 }
 

@@ -108,7 +108,8 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
     total.measured =
         reports && told->second.weights.has_bytes && covers(told->second.weights, shard);
     if (found.waits_for.empty() && !total.measured) {
-      found.waits_for = of_shard(shard.id) + (reports ? " is being measured" : " reports no sizes");
+      found.waits_for =
+          of_shard(shard.id) + std::string(reports ? kIsBeingMeasured : " reports no sizes");
     }
     if (!reports) found.all_report = found.has_load = false;
     if (told == told_.end()) continue;
@@ -231,7 +232,7 @@ std::vector<BalanceStep> Balancer::plan(const ClusterMap& map, int64_t now_ns) c
   if (!steps.empty()) return steps;
   std::string waits_for = by_count && !now.all_report ? "" : now.waits_for;
   if (waits_for.empty() && !now.has_load && now.commands >= options_.least_commands) {
-    waits_for = "the load is being measured";
+    waits_for = fmt::format("the load{}", kIsBeingMeasured);
   }
   if (!waits_for.empty()) steps.push_back({.kind = BalanceStep::kWait, .waits_for = waits_for});
   return steps;

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "coord/even_out.h"
@@ -24,6 +25,9 @@
 #include "server/shard_order.h"
 
 namespace holdfast {
+
+// How the reason for a wait ends if the wait is sure to end. `holdfast rebalance` goes by it.
+inline constexpr std::string_view kIsBeingMeasured = " is being measured";
 
 class Balancer {
  public:

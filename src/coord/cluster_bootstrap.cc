@@ -33,12 +33,18 @@ bool ClusterCore::take_in_single() {
           "other with an empty data.dir");
     return true;
   }
+  const uint64_t identity = nodes_.at(singles[0].node).identity;
+  if (!options_.begins_with(identity)) {
+    waits(of_node(singles[0].node) + ": " + std::string(kAwaitsFoundingWithData));
+    return true;
+  }
   ClusterShard all;
   all.id = 1;
   all.slots = {{0, kSlotCount - 1}};
   all.record.active = {0, ViewPhase::kActive, {}, singles, 1};
   all.record.allocated = promised;
   wished_.shards.push_back(std::move(all));
+  wished_.identity = identity;
   wish("shard 1 is what " + of_node(singles[0].node) + " had as a single server");
   return true;
 }
@@ -55,6 +61,7 @@ void ClusterCore::bootstrap() {
            std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
   };
   wished_.transactions = all_among(know_transactions_);
+  if (all_among(know_02_)) wished_.format = StoreFormat::kOf02;
   if (all_among(know_formats_)) wished_.format = kNewestFormat;
 }
 
@@ -76,6 +83,7 @@ void ClusterCore::place_first_shards() {
     return waits("a new cluster: " + std::to_string(nodes.size()) + " of " +
                  std::to_string(wanted) + " storage nodes report");
   }
+  if (!options_.founds()) return waits(std::string(kAwaitsFounding));
   CopiesPlanner copies(wished_);
   for (uint32_t i = 0; i < options_.shards; ++i) {
     ClusterShard shard;

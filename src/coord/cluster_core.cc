@@ -89,10 +89,11 @@ void ClusterCore::follow(ClusterMap map) {
   map_ = std::move(map);
 }
 
-// Who does not run hears nobody: that time is not silence of the nodes.
+// A coordinator that does not run hears nobody, so little of that time is silence of the nodes.
 void ClusterCore::passed(int64_t now_ns) {
-  const int64_t slept_ns = now_ns - std::exchange(now_, now_ns);
-  if (slept_ns <= ReplicaCore::kAsleepNs) return;
+  const int64_t passed_ns = now_ns - std::exchange(now_, now_ns);
+  if (passed_ns <= ReplicaCore::kAsleepNs) return;
+  const int64_t slept_ns = passed_ns - ReplicaCore::kCountedOfSleepNs;
   led_since_ns_ += slept_ns;
   for (auto& [id, node] : nodes_) {
     node.heard_ns += slept_ns;
@@ -209,6 +210,13 @@ void ClusterCore::tick(int64_t now_ns, Actions* actions) {
     state.change->tick(now_, &done, alive);
     run(shard.id, done, actions);
     if (state.change->idle()) look_at(shard, state, actions);
+    if (state.change->idle()) continue;
+    note_commits(shard, state);
+    if (const Member& awaited = state.change->awaited(); awaited.valid()) {
+      waits(of_shard(shard.id) + ": " + of_node(awaited.node) +
+            " has acknowledged writes that the other copies lack. Start it; only if its disk is "
+            "lost, start it with an empty data.dir");
+    }
   }
   if (wished_.elastic) {
     move_slots();
@@ -370,6 +378,14 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   return deaf >= view.fence_quorum() ? "nobody hears " + of_node(primary.node) : std::string();
 }
 
+// The last report of a node counts even after the node has gone.
+void ClusterCore::note_commits(const ClusterShard& shard, Shard& state) {
+  for (const Member& member : shard.record.active.members) {
+    const ReplicaReport* report = replica_report(member, shard.id);
+    state.change->note_commit(member, report == nullptr ? 0 : report->committed);
+  }
+}
+
 // Changes that follow one another too fast are not what helps.
 bool ClusterCore::hasty(Shard& state) const {
   while (!state.changes.empty() && now_ - state.changes.front() > kMinuteNs) {
@@ -517,6 +533,7 @@ void ClusterCore::begin(const ClusterShard& shard, Shard& state, std::vector<Mem
   const uint32_t quorum = majority(members.size());
   ViewChange::Actions done;
   const bool in_order = suspicion(shard, state).empty();
+  note_commits(shard, state);
   state.change->begin(std::move(members), quorum, preferred, now_, &done, in_order);
   run(shard.id, done, actions);
 }

@@ -27,6 +27,7 @@
 #include <variant>
 #include <vector>
 
+#include <functional>
 #include "base/problem.h"
 #include "coord/balancer.h"
 #include "coord/cluster_moves.h"
@@ -37,6 +38,13 @@
 #include "replica/consensus/message.h"
 
 namespace holdfast {
+
+inline constexpr std::string_view kAwaitsFounding =
+    "all nodes that have started are empty, so their disks may not be mounted. If they are to "
+    "begin without any data, run holdfast found";
+inline constexpr std::string_view kAwaitsFoundingWithData =
+    "a single server's data is not that of the deployment in cluster.label_copy, so the disks may "
+    "not be mounted. To begin with that data, run holdfast found at an empty node";
 
 class ClusterCore {
  public:
@@ -59,6 +67,10 @@ class ClusterCore {
     std::vector<GroupMember> coordinators = {};  // as configured here
     NodeId self = 0;                             // the one that this is
     uint64_t new_identity = 0;  // random, for a cluster that has none; 0: it gets none
+    // Whether nodes that are all empty may begin a cluster now. If it says yes, they do.
+    std::function<bool()> founds = [] { return true; };
+    // Whether a cluster may begin with a single server's data that has this identity, or none.
+    std::function<bool(uint64_t identity)> begins_with = [](uint64_t) { return true; };
     // Both outlive the core, and may change. Null: the defaults.
     const Ranks* ranks = nullptr;
     const BalanceOptions* balance = nullptr;
@@ -98,8 +110,11 @@ class ClusterCore {
   // The connected nodes that know devices, and those that know cross-shard transactions.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
   void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
-  // `nodes` read the newest format. `gateways` are connected, and run in processes of their own.
-  void know_formats(std::set<NodeId> nodes, std::vector<NodeId> gateways) {
+  // `nodes` read the newest format, and `of_02` at least that of 0.2.0. `gateways` are connected,
+  // and run in processes of their own.
+  void know_formats(std::set<NodeId> nodes, std::vector<NodeId> gateways,
+                    std::set<NodeId> of_02 = {}) {
+    know_02_ = std::move(of_02);
     know_formats_ = std::move(nodes);
     gateways_ = std::move(gateways);
   }
@@ -190,6 +205,7 @@ class ClusterCore {
   // Why the shard needs another primary; empty: it does not.
   std::string suspicion(const ClusterShard& shard, const Shard& state) const;
   bool hasty(Shard& state) const;
+  void note_commits(const ClusterShard& shard, Shard& state);
   void look_at(const ClusterShard& shard, Shard& state, Actions* actions);
   Result<ClusterShard> idle_shard(ShardId shard) const;
   Result<Member> successor(const ClusterShard& shard, NodeId to) const;
@@ -290,7 +306,7 @@ class ClusterCore {
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
   std::vector<NodeId> voters_;  // of the coordinators
-  std::set<NodeId> know_moves_, know_devices_, know_transactions_, know_formats_;
+  std::set<NodeId> know_moves_, know_devices_, know_transactions_, know_02_, know_formats_;
   std::vector<NodeId> gateways_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
   int64_t asked_ns_ = 0;

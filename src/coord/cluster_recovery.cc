@@ -52,7 +52,8 @@ void ClusterCore::ask_for_maps(Actions* actions) {
         (map_.shards.empty() ? ": they have lost their data. See docs/RECOVERY.md, "
                                "\"A majority\". If they are to begin a new cluster, stop that node"
                              : ": the node is of another cluster, and must be stopped; or the "
-                               "coordinators were started with an old copy of their data"));
+                               "coordinators were started with an old copy of their data. See "
+                               "docs/RECOVERY.md, \"Coordinators that are lost\""));
   if (told_.revision >= newest || now_ - asked_ns_ < kAskNs) return;
   asked_ns_ = now_;
   const MapIs question{0, std::make_shared<const std::string>()};
@@ -152,17 +153,20 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
   return record;
 }
 
-// A member is missing if its node is down, or has come back with another store.
+// A member is missing if its node is down, or has come back with another store or without its copy.
 void ClusterCore::tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* found) const {
   for (const ClusterShard& shard : map_.shards) {
     const View& view = shard.record.active;
-    std::string missing;
+    std::string missing, running;
     size_t left = view.members.size();
     for (const Member& member : view.members) {
       const NodeRecord* node = map_.node(member.node);
       const bool same = node != nullptr && node->store == member.store;
-      if (same && silent_ns(member.node, now_ns) < options_.down_ns) continue;
+      const ReplicaReport* copy = replica_report(member, shard.id);
+      const bool emptied = copy != nullptr && copy->damaged && copy->last == 0;
+      if (same && !emptied && silent_ns(member.node, now_ns) < options_.down_ns) continue;
       missing += " " + std::to_string(member.node);
+      if (emptied) running += " " + std::to_string(member.node);
       --left;
     }
     if (view.epoch == 0 || left >= std::max(view.fence_quorum(), view.write_quorum)) continue;
@@ -172,6 +176,7 @@ void ClusterCore::tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* foun
                        "gone for good, SHARD ";
     text += (left == 0 ? "LEAVE " : "RESCUE ") + std::to_string(shard.id) + " LOST" + missing;
     text += left == 0 ? " gives up its data" : " goes on without them, and may lose recent writes";
+    if (!running.empty()) text += ". First stop the nodes that have lost their copy:" + running;
     found->push_back({of_shard(shard.id) + ": lost", std::move(text)});
   }
 }

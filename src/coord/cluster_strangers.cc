@@ -2,11 +2,13 @@
 //
 // A node of another cluster, a *stranger*, is kept out of the map and is not sent it, or it would
 // delete its copies. The handshake refuses a node that knows its cluster by another identity. What
-// is left for here is a node that knows none, because it last ran an older version.
+// is left for here is a node that knows none, because it last ran an older version. A node on
+// the store of another node is kept out in the same way, in case it has no map to tell it so.
 #include <algorithm>
 
+#include "base/identity.h"
 #include "coord/cluster_core.h"
-#include "replica/transport/handshake.h"
+#include "coord/store_owner.h"
 
 namespace holdfast {
 
@@ -21,10 +23,12 @@ bool ClusterCore::has_copies(const NodeReport& report) {
 bool ClusterCore::is_stranger(const Node& node) const {
   const ClusterMap& map = leading_ ? wished_ : map_;
   if (map.shards.empty()) return false;
-  if (node.identity != 0 && map.identity != 0) return are_strangers(node.identity, map.identity);
+  if (are_strangers(node.identity, map.identity)) return true;
   const NodeRecord* known = map.node(node.member.node);
   if (known != nullptr && known->store == node.member.store) return false;
-  return has_copies(node.report) && !map.knows_store(node.member.store);
+  if (!has_copies(node.report)) return false;
+  if (other_owner(map, node.member) != 0) return true;
+  return (node.identity == 0 || map.identity == 0) && !map.knows_store(node.member.store);
 }
 
 bool ClusterCore::admits(const Member& member) const {
@@ -68,10 +72,14 @@ Result<uint64_t> ClusterCore::identity_of_nodes() const {
 void ClusterCore::tell_of_strangers(int64_t now_ns, std::vector<Problem>* found) const {
   for (const auto& [id, node] : strangers_) {
     if (now_ns - node.heard_ns >= options_.down_ns) continue;
-    found->push_back({"stranger " + of_node(id),
-                      of_node(id) + " (" + node.report.resp_address +
-                          ") is refused, because it has copies that this cluster did not give it. "
-                          "Stop it, or start it with an empty data.dir"});
+    const NodeId owner = other_owner(map_, node.member);
+    const std::string advice = owner == 0 ? "Check its data.dir and its cluster.coordinators"
+                                          : "They are those of " + of_node(owner) +
+                                                ": correct its data.dir or cluster.node";
+    found->push_back(
+        {"stranger " + of_node(id),
+         of_node(id) + " (" + node.report.resp_address +
+             ") is refused, because it has copies that this cluster did not give it. " + advice});
   }
 }
 

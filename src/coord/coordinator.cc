@@ -94,7 +94,7 @@ void Coordinator::follow() {
   if (changed == followed_) return;
   core_.follow(stored_map());
   followed_ = changed;
-  peers_.set_cluster_identity(core_.map().identity);
+  if (peers_.cluster_identity() == 0) peers_.set_cluster_identity(core_.map().identity);
   note_decision();
 }
 
@@ -144,7 +144,7 @@ void Coordinator::look_at_peers() {
     const PeerLink& link = *peers_.link(node);
     if (link.up() && link.peer().store == 0) gateways.push_back(node);
   }
-  core_.know_formats(who_has(kFeature02), std::move(gateways));
+  core_.know_formats(who_has(kFeature03), std::move(gateways), who_has(kFeature02));
 }
 
 std::vector<Problem> Coordinator::problems() {
@@ -189,7 +189,7 @@ void Coordinator::log_proposal() {
   };
   shard_.begin_command(reactor_.clock().wall_ms());
   put(std::string(kMapKey), encode_cluster_map(proposal_.map));
-  if (proposal_.map.identity != core_.map().identity) {
+  if (proposal_.map.identity != 0) {
     put(std::string(kIdentityKey), std::to_string(proposal_.map.identity));
   }
   put(history_key(revision), proposal_.why);
@@ -213,6 +213,9 @@ ClusterMap Coordinator::stored_map() const {
   Result<ClusterMap> map = decode_cluster_map(bytes);
   HF_ASSERT(map.ok());  // the engine has checked the bytes
   (void)parse_number(stored(kIdentityKey), &map.value().identity);
+  // The label counts, because a clone gets its new identity only there.
+  if (map.value().identity != 0 && peers_.cluster_identity() != 0)
+    map.value().identity = peers_.cluster_identity();
   return std::move(map.value());
 }
 
@@ -243,7 +246,7 @@ std::vector<Decision> Coordinator::history(size_t most) const {
 void Coordinator::publish() {
   note_decision();
   encoded_.clear();
-  peers_.set_cluster_identity(core_.map().identity);
+  if (peers_.cluster_identity() == 0) peers_.set_cluster_identity(core_.map().identity);
   for (const NodeId node : peers_.nodes()) send_map(node);
 }
 
@@ -254,7 +257,8 @@ void Coordinator::send_map(NodeId node) {
   if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
   sent_map_.insert(node);
   const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
-  const MapReader reader = link.has(kFeature02)             ? MapReader::kKnowsAll
+  const MapReader reader = link.has(kFeature03)             ? MapReader::kKnowsAll
+                           : link.has(kFeature02)           ? MapReader::kKnowsNoLabels
                            : link.has(kFeatureTransactions) ? MapReader::kKnowsNoFormat
                            : link.has(kFeatureDevices)      ? MapReader::kKnowsNoTransactions
                            : link.has(kFeatureMoves)        ? MapReader::kKnowsNoDevices

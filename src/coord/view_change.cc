@@ -120,6 +120,11 @@ void ViewChange::choose(Actions* actions) {
   const uint32_t quorum = record_.active.fence_quorum();
   const uint32_t needed = mutant(Mutant::kFenceTooFew) ? std::max(1U, quorum - 1) : quorum;
   if (trusted < needed) return;
+  const auto knows_more = std::ranges::find_if(record_.active.members, [&](const Member& member) {
+    return !testimonies_.contains(member) && commits_[member] > testimonies_[*best].ok.last.seq;
+  });
+  awaited_ = knows_more == record_.active.members.end() ? Member() : *knows_more;
+  if (awaited_.valid() && !mutant(Mutant::kElectForgetful)) return;
   const bool hears_preferred =
       testimonies_.contains(wanted_.preferred) || !record_.active.has(wanted_.preferred);
   // Nobody waits for a shard's first view yet.
@@ -149,6 +154,7 @@ void ViewChange::decided(int64_t now_ns, Actions* actions) {
       return;
     case Step::kActivating:
       step_ = Step::kIdle;
+      commits_.clear();
       send(record_.active.primary, record_.active.epoch, Activate{record_.active}, actions);
       return;
     default:

@@ -63,6 +63,12 @@ class ViewChange {
   // `candidate_alive`: that of the view that is being formed says that it forms it.
   void tick(int64_t now_ns, Actions* actions, bool candidate_alive = false);
 
+  // The member has reported that commit. Until it testifies, nobody with a shorter log is chosen,
+  // because then one of the others has forgotten what it acknowledged.
+  void note_commit(const Member& member, Seq seq) { commits_[member] = seq; }
+  // The member that the change waits for because of that; not valid(): none.
+  const Member& awaited() const { return awaited_; }
+
   bool idle() const { return step_ == Step::kIdle; }
   const ShardRecord& record() const { return record_; }
 
@@ -99,6 +105,8 @@ class ViewChange {
   Wanted next_;
   Member failed_;  // candidate of the last try; another one that is as far is better
   std::map<Member, Testimony> testimonies_;
+  std::map<Member, Seq> commits_;
+  Member awaited_;
   bool ready_ = false;
 };
 

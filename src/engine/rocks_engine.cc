@@ -46,7 +46,8 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
     store_.close();
     return status;
   }
-  if (store_.version == kVersion) format_ = StoreFormat::kOf02;
+  if (store_.version == kVersionOf02) format_ = StoreFormat::kOf02;
+  if (store_.version == kVersion) format_ = StoreFormat::kOf03;
   std::vector<RecoveredShard> found;
   for (auto& [id, state] : shards_) {
     found.push_back({id, state.hard_state, state.checkpoint, state.log.first(), state.log.last()});
@@ -58,8 +59,10 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
 // No version separates the releases of 0.1.0, so kLastOf01 is not stored. Each start finds it again
 // from what the store holds.
 Status RocksEngine::set_format(StoreFormat format) {
-  static_assert(kNewestFormat == StoreFormat::kOf02, "a new format needs a new kVersion");
-  const uint32_t version = format < StoreFormat::kOf02 ? kVersionOf01 : kVersion;
+  static_assert(kNewestFormat == StoreFormat::kOf03, "a new format needs a new kVersion");
+  const uint32_t version = format < StoreFormat::kOf02   ? kVersionOf01
+                           : format < StoreFormat::kOf03 ? kVersionOf02
+                                                         : kVersion;
   if (version != store_.version) {
     const Status status = writer_->write_and_wait(
         [this, version](rocksdb::WriteBatch* batch) { put_rocks_version(batch, store_, version); });
@@ -102,6 +105,7 @@ Status RocksEngine::load_state_value(std::string_view key, std::string_view valu
   if (kind == kHardStateKind) {
     state.hard_state.promised_epoch = reader.fixed<Epoch>();
     state.hard_state.voted_for = reader.fixed<uint64_t>();
+    state.hard_state.distrusted = !reader.at_end() && reader.fixed<uint8_t>() != 0;
   } else if (kind == kCheckpointKind) {
     state.checkpoint.seq = reader.fixed<Seq>();
     state.checkpoint.state = reader.bytes(reader.left());
@@ -220,6 +224,7 @@ void RocksEngine::save_hard_state(ShardId id, const HardState& state, Done done)
   std::string content;
   put_fixed(content, state.promised_epoch);
   put_fixed(content, state.voted_for);
+  if (state.distrusted && format_ >= StoreFormat::kOf03) put_fixed<uint8_t>(content, 1);
   put_state(kHardStateKind, id, std::move(content), std::move(done));
 }
 

@@ -97,7 +97,8 @@ Result<bool> holds_database(const std::string& directory) {
        at.increment(error)) {
     const std::string name = at->path().filename();
     if (name == "lost+found" || name.ends_with(".dbtmp") || name == RocksWitness::kFile) continue;
-    if (starts_with_any(name, {"LOCK", "LOG", "IDENTITY", "MANIFEST-", "OPTIONS-"})) continue;
+    if (starts_with_any(name, {"LOCK", "LOG", "IDENTITY", "MANIFEST-", "OPTIONS-", "rescue."}))
+      continue;
     if (name.ends_with(".sst") || name.ends_with(".log")) {
       return Status::corrupt("data directory " + directory +
                              " is damaged: it has a store's files but not CURRENT");

@@ -54,7 +54,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       start_wall_ms_(reactor.clock().wall_ms()),
       drawn_(random.next()),
       run_id_(draw_run_id(drawn_, random)),
-      nodes_(reactor, net, options, std::to_string(drawn_), node_hooks()),
+      nodes_(reactor, net, options, commands_, std::to_string(drawn_), node_hooks()),
       front_(reactor, net, options,
              {.name = "gateway",
               .commands = commands_,
@@ -68,6 +68,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       sentinel_(nodes_, others_, run_id_, sentinel_hooks()),
       password_(options.resp_password) {
   nodes_.context.shared = &front_.access().shared();
+  nodes_.context.nonce = drawn_;
   nodes_.context.on_relief = [this](const std::vector<uint64_t>& clients) {
     for (const uint64_t id : clients) {
       if (GatewaySession* found = session(id)) found->delivery.relieve();
@@ -75,6 +76,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   };
   reactor.add_turn_end(lifetime_.guard([this] { turn_end(); }));
   if (hooks_.whole_server != nullptr) whole_server_ = *hooks_.whole_server;
+  clients().memory().measure_with(hooks_.memory_used);
   clients().number_from(2 * kHalfOfNumbers + others_.number(), 2 * kHalfOfNumbers);
   run_after(kTickMs, [this] { every_100ms(); });
 }
@@ -97,7 +99,8 @@ Nodes::Hooks Gateway::node_hooks() {
                 release_held();
                 if (!retrying_.empty()) retry_soon(true);
               },
-          .on_doubt = [this] { post([this] { others_.probe(); }); }};
+          .on_doubt = [this] { post([this] { others_.probe(); }); },
+          .process_usage = hooks_.process_usage};
 }
 
 OtherGateways::Hooks Gateway::other_hooks() {

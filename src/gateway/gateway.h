@@ -46,6 +46,8 @@ struct GatewayHooks {
   // For a gateway of a server of several processes: that server's options, and how to stop it.
   const Options* whole_server = nullptr;
   std::function<void()> shutdown = {};
+  // A gateway that runs alone starts anew, for the deployment with that identity.
+  std::function<void(Identity)> accept = {};
 };
 
 class Gateway {

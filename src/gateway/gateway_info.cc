@@ -6,6 +6,7 @@
 #include <charconv>
 #include <map>
 
+#include "base/text/quoted.h"
 #include "gateway/gateway.h"
 #include "resp/acl/hidden_password.h"
 #include "resp/protocol/reply_framer.h"
@@ -23,6 +24,7 @@ struct Totals {
   std::vector<std::pair<std::string, std::string>> memory, persistence;
   std::map<std::string, std::array<uint64_t, 3>> keyspace;  // keys, expires, avg_ttl weighted
   std::vector<Problem> problems;
+  std::vector<std::string> notes;
 };
 
 uint64_t number(std::string_view text) {
@@ -89,6 +91,7 @@ void add_node(const std::string& node, std::string_view text, bool is_single, To
   }
   for (const auto& [name, value] : info_fields(text)) {
     if (name.starts_with("db")) add_keyspace(name.substr(2), value, totals);
+    if (name.starts_with("note")) totals->notes.push_back(node + ": " + std::string(value));
   }
   for (const Problem& problem : info_problems(text)) {
     totals->problems.push_back({problem.name, node + ": " + problem.text});
@@ -297,6 +300,9 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     const std::string why = why_not_ready();
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
     if (!why.empty()) totals.problems.push_back({"not-ready", "commands of clients wait: " + why});
+    if (const std::string_view refusal = context().deployment.refusal(); !refusal.empty()) {
+      totals.problems.push_back({"deployment", std::string(refusal)});
+    }
     for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
@@ -306,6 +312,8 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
       totals.problems.push_back({"password", "the new password holds only at this gateway"});
     }
     problem_figures(totals.problems, t);
+    for (size_t i = 0; const std::string& note : totals.notes)
+      t.line("note" + std::to_string(i++), note);
   }
   if (t.section("Clients")) {
     InfoClients counts{.limit = options_.resp_max_clients};
@@ -323,6 +331,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     own_memory_figure(own_memory, t);
   }
   if (poses && t.section("Persistence")) {
+    t.line("identity", hex16(context().deployment.identity()));
     for (const char* name : {"loading", "rdb_changes_since_last_save", "rdb_bgsave_in_progress",
                              "aof_rewrite_in_progress"}) {
       add_field(name, "0", false, &totals.persistence);

@@ -100,11 +100,6 @@ bool ChildServer::is_ready(int wait_ms) {
   return ready_;
 }
 
-Status ChildServer::wait_until_ready() {
-  while (output_ >= 0) is_ready(-1);
-  return ready_ ? Status() : Status::unavailable(name_ + " did not start (" + wait().text() + ")");
-}
-
 std::optional<ChildServer::Exit> ChildServer::exited() {
   return pid_ == 0 ? std::nullopt : reap(WNOHANG);
 }

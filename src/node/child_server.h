@@ -43,8 +43,6 @@ class ChildServer {
   Status start();
   // Whether the server has printed its ready line since start(). Waits up to `wait_ms` for it.
   bool is_ready(int wait_ms = 0);
-  // Waits for the ready line. Fails if the server exits first.
-  Status wait_until_ready();
 
   struct Exit {
     int code = 0;

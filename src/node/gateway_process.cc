@@ -2,7 +2,9 @@
 #include "node/gateway_process.h"
 
 #include "base/log.h"
+#include "base/text/quoted.h"
 #include "node/config/config.h"
+#include "options/option_table.h"
 
 namespace holdfast {
 namespace {
@@ -29,13 +31,17 @@ GatewayProcess::GatewayProcess(NodeSystem system, Options& options)
   hooks.process_usage = system_.facts.process_usage;
   hooks.process = system_.facts.process;
   hooks.on_suspect = [this](ShardId, NodeId node) { agent_.suspect(node); };
+  hooks.accept = [this](Identity identity) { accept(identity); };
   gateway_ = std::make_unique<Gateway>(system_.reactor, system_.net, system_.random, options_,
                                        std::move(hooks));
 }
 
 ClusterAgent::Hooks GatewayProcess::agent_hooks() {
   ClusterAgent::Hooks hooks;
-  hooks.map_changed = [this](const ClusterMap& map) { gateway_->set_map(map); };
+  hooks.map_changed = [this](const ClusterMap& map) {
+    gateway_->context().deployment.tell(agent_.identity(), map.allows(StoreFormat::kOf03));
+    gateway_->set_map(map);
+  };
   hooks.busy = [this](NodeId node) { gateway_->is_busy(agent_.client_address(node)); };
   return hooks;
 }
@@ -99,7 +105,35 @@ Status GatewayProcess::join() {
     if (shared != nullptr) shared_->receive(message.from.node, *shared);
     return figures != nullptr || shared != nullptr;
   };
+  agent_.set_identity(options_.accepted_identity);
+  look_for_strangers();
   return agent_.start(0, addresses().empty() ? std::string() : addresses()[0].to_string());
+}
+
+void GatewayProcess::look_for_strangers() {
+  constexpr int64_t kLookMs = 500;
+  gateway_->run_after(kLookMs, [this] {
+    for (const NodeId node : agent_.net()->nodes()) {
+      const PeerLink& link = *agent_.net()->link(node);
+      if (link.stranger() != 0)
+        gateway_->context().deployment.refuse(link.address().to_string(), link.stranger());
+    }
+    look_for_strangers();
+  });
+}
+
+// Clients, users, settings and scripts all belong to the old deployment, so the gateway starts
+// anew. The reply leaves first.
+void GatewayProcess::accept(Identity identity) {
+  gateway_->run_after(kDrainPollMs, [this, identity] {
+    log_warning("starting anew for another deployment", {{"identity", hex16(identity)}});
+    for (const auto& [name, value] : gateway_->front().access().shared().settings) {
+      if (const OptionSpec* option = find_option(name))
+        (void)option->set(options_, option->get(configured_));
+    }
+    options_.accepted_identity = identity;
+    system_.ended(ExitCode::kAgain, "another deployment was accepted");
+  });
 }
 
 void GatewayProcess::stop() {

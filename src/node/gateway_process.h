@@ -41,13 +41,16 @@ class GatewayProcess {
   ClusterAgent::Hooks agent_hooks();
   Dashboard::Hooks dashboard_hooks();
   Status join();
+  void accept(Identity identity);
+  void look_for_strangers();
   Status open_http();
   Status open_nbd();
   void drain(int64_t deadline_ns);
 
   const NodeSystem system_;
   Options& options_;
-  ClusterAgent agent_;  // is not started if seeds are asked
+  const Options configured_ = options_;  // without the shared settings of its deployment
+  ClusterAgent agent_;                   // is not started if seeds are asked
   std::unique_ptr<Gateway> gateway_;
   std::unique_ptr<SharedKeeper> shared_;  // null: seeds are asked
   Dashboard dashboard_;

@@ -8,6 +8,7 @@
 #include <iterator>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/net/memory_conn.h"
 #include "engine/mem_engine.h"
 #include "engine/rocks_engine.h"
@@ -31,6 +32,7 @@ Node::Node(NodeSystem system, Options& options)
 
 Node::~Node() {
   if (!in_order_) return;
+  if (commits_ != nullptr) commits_->close();
   engine_->close();  // no sooner: what is under way goes on asking it until now
   if (NodeDevices* devices = role_->devices()) devices->close();
 }
@@ -98,6 +100,7 @@ Status Node::open_nbd() {
 
 Status Node::start() {
   Status status = check_role(options_);
+  if (status.ok()) status = label_.check();
   if (status.ok()) status = can_listen_for_nodes(system_.net, options_);
   if (status.ok()) make_network();
   if (status.ok()) status = make_server();
@@ -107,9 +110,12 @@ Status Node::start() {
   if (status.ok()) status = make_engine();
   if (status.ok()) status = recover();
   if (status.ok() && system_.machine != nullptr) status = open_gateway();
+  if (status.ok()) keep_commits();
   if (status.ok()) status = role_->join(*server_);
+  if (status.ok()) status = label_.look(*engine_);
   if (status.ok()) status = open_nbd();
   if (!status.ok()) return status;
+  reactor_.add_turn_end(lifetime_.guard([this] { end_turn(); }));
   log_listening(addresses(), options_.resp_protected_mode,
                 server_->front().access().acl().default_user().no_password());
   if (system_.machine == nullptr || system_.gateway == nullptr) return {};
@@ -124,7 +130,7 @@ void Node::make_network() {
   peering.on_notice = [this](const Message& message) { return take_notice(message); };
   peering.on_connected = [this](NodeId node) {
     shared_->connected(node);
-    upgrade_->connected(node);
+    guard_->connected(node);
   };
   const auto adopt = [this](const SharedState& state, bool catching_up) {
     server_->adopt(state, catching_up);
@@ -134,7 +140,37 @@ void Node::make_network() {
   const auto shares_with = [this] { return role_->peering().brings_data() ? nullptr : net(); };
   shared_ = std::make_unique<SharedKeeper>(
       reactor_, system_.disk, options_.engine_type == EngineType::kMem ? "" : options_.data_dir,
-      SharedKeeper::Hooks{shares_with, adopt, system_.nonce});
+      SharedKeeper::Hooks{shares_with, adopt, system_.nonce,
+                          std::bind_front(&Node::belongs, this)});
+}
+
+bool Node::belongs(NodeId peer) {
+  const Peering& peering = role_->peering();
+  const PeerLink& link = *net()->link(peer);
+  if (peering.identity() != 0 && peering.identity() == link.cluster_identity()) return true;
+  return !label_.is_labelled() &&
+         (peering.knows_store(link.peer()) || mutant(Mutant::kShareWithNobody));
+}
+
+// The processes of a Machine have one copy of each shard. Without room for the file, the data is
+// there all the same.
+void Node::keep_commits() {
+  if (commits_ != nullptr || role_->is_single() || system_.machine != nullptr) return;
+  commits_ = std::make_unique<KeptCommits>(
+      system_, KeptCommits::Hooks{std::bind_front(&Node::all_shards, this),
+                                  std::bind_front(&Node::log_failed, this)});
+  if (const Status opened = commits_->open(options_.data_dir); !opened.ok()) {
+    log_warning("commits cannot be kept", {{"why", opened.message()}});
+  }
+}
+
+void Node::end_turn() {
+  upgrade_->look();
+  shared_->take_held();
+  keep_commits();
+  if (commits_ != nullptr) commits_->look();
+  if (stopping_) return;
+  if (const Status written = label_.look(*engine_); !written.ok()) log_failed(written);
 }
 
 bool Node::take_notice(const Message& message) {
@@ -148,7 +184,8 @@ bool Node::take_notice(const Message& message) {
   } else if (const auto* rank = std::get_if<RankIs>(&message.body)) {
     role_->peering().ranks.set(from, *rank);
   } else {
-    return std::holds_alternative<StoreIs>(message.body);  // Its link has kept it.
+    // A link keeps StoreIs itself.
+    return std::holds_alternative<StoreIs>(message.body) || guard_->intercepts(message);
   }
   return true;
 }
@@ -159,13 +196,21 @@ Status Node::recover() {
   Result<std::vector<RecoveredShard>> found = role_->open(*engine_);
   if (!found.ok()) return found.status();
   if (Status set = role_->set_first_format(*engine_, found.value()); !set.ok()) return set;
+  if (Status opened = label_.opened(*engine_); !opened.ok()) return opened;
   const EngineStats stats = engine_->stats();
   loading_->total_bytes = stats.record_bytes + stats.log_bytes;
   if (const Status hosted = role_->recover(found.value()); !hosted.ok()) {
     return {hosted.code(), "data.dir " + options_.data_dir + ": " + hosted.message()};
   }
   upgrade_ = std::make_unique<UpgradeKeeper>(*engine_, *role_, *shared_);
-  reactor_.add_turn_end(lifetime_.guard([this] { upgrade_->look(); }));
+  const auto find = [this](ShardId id) {
+    Shard* with_slots = shards().find(id);
+    return with_slots != nullptr ? with_slots : server_->router().find_hosted(id);
+  };
+  guard_ = std::make_unique<CommitGuard>(
+      system_, *role_, set_aside_,
+      CommitGuard::Hooks{find, std::bind_front(&Node::start_anew, this),
+                         std::bind_front(&Node::log_failed, this)});
   server_->set_loading(nullptr);
   loading_.reset();
   return {};
@@ -238,6 +283,11 @@ Status Node::make_server() {
   hooks.store_format = [this] {
     return upgrade_ == nullptr ? StoreFormat() : engine_->info().format;
   };
+  hooks.belonging = [this, &peering = role_->peering()] {
+    return Belonging{peering.identity(), label_.is_labelled(), label_.is_nobody(),
+                     peering.brings_data()};
+  };
+  hooks.order_founding = [this] { label_.order_founding(); };
   hooks.client_address = [this](NodeId node) { return role_->peering().client_address(node); };
   hooks.group_peer = [this](NodeId node) { return role_->peering().peer(node); };
   role_->add_hooks(hooks);
@@ -279,6 +329,10 @@ Status Node::open_gateway() {
         if (!role_->is_single()) return role_->peering().client_address(options_.cluster_node);
         return server_->addresses().empty() ? address : server_->addresses()[0].to_string();
       };
+  system_.gateway->context().deployment.is_unproven =
+      [this, alive = lifetime_.alive()](const std::string& address) {
+        return *alive && role_->is_unproven(address);
+      };
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   Options where = options_;
@@ -308,6 +362,8 @@ std::vector<Problem> Node::own_problems() const {
   std::ranges::move(shared_->problems(), std::back_inserter(found));
   std::ranges::move(set_aside_.problems(), std::back_inserter(found));
   std::ranges::move(role_->problems(), std::back_inserter(found));
+  std::ranges::move(label_.problems(), std::back_inserter(found));
+  if (guard_ != nullptr) std::ranges::move(guard_->problems(), std::back_inserter(found));
   return found;
 }
 

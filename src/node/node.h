@@ -3,12 +3,12 @@
 // other nodes that it needs, and a RESP server. What differs between them is in
 // cluster/node_role.h.
 //
-// Start: listeners -> engine -> recovery -> other nodes. Until it has recovered, clients are told
-// that it is loading. Stop (SIGTERM, SIGINT, SHUTDOWN): another member becomes the primary, if
-// there is one, with this one's word that it has no lease any more, for at most kHandOverMs;
-// clients of the gateway within are answered, by whoever leads then, for at most kDrainMs; no new
-// connections or requests; what was logged is committed and answered, for at most kDrainMs; then
-// the engine closes. Exit codes: exit_codes.h.
+// Start: label -> listeners -> engine -> recovery -> other nodes. Until it has recovered, clients
+// are told that it is loading. Stop (SIGTERM, SIGINT, SHUTDOWN): another member becomes the
+// primary, if there is one, with this one's word that it has no lease any more, for at most
+// kHandOverMs; clients of the gateway within are answered, by whoever leads then, for at most
+// kDrainMs; no new connections or requests; what was logged is committed and answered, for at most
+// kDrainMs; then the engine closes. Exit codes: exit_codes.h.
 #pragma once
 
 #include <memory>
@@ -20,6 +20,9 @@
 #include "coord/coordinator.h"
 #include "engine/engine.h"
 #include "gateway/gateway.h"
+#include "node/belonging/commit_guard.h"
+#include "node/belonging/kept_commits.h"
+#include "node/belonging/label_keeper.h"
 #include "node/cluster/node_role.h"
 #include "node/dashboard/dashboard.h"
 #include "node/dashboard/http_port.h"
@@ -75,6 +78,9 @@ class Node {
   bool take_notice(const Message& message);
   PeerNet* net() { return role_->peering().net(); }
   Status recover();
+  bool belongs(NodeId peer);
+  void keep_commits();
+  void end_turn();
   void tell_progress();
   Status load(const RecoveredShard& found, ShardOptions shard, HostedShard& hosted);
   Status make_server();
@@ -97,6 +103,9 @@ class Node {
   std::unique_ptr<Engine> engine_;
   SetAside set_aside_{reactor_, system_.disk, system_.random, options_};
   const std::unique_ptr<NodeRole> role_;
+  LabelKeeper label_{system_, options_, *role_};
+  std::unique_ptr<CommitGuard> guard_;    // null until the store is loaded
+  std::unique_ptr<KeptCommits> commits_;  // null until there are other copies
   std::unique_ptr<SharedKeeper> shared_;
   std::unique_ptr<UpgradeKeeper> upgrade_;  // null until the store is loaded
   std::unique_ptr<Timekeeper> timekeeper_;

@@ -9,21 +9,7 @@
 namespace holdfast {
 
 void UpgradeKeeper::look() {
-  if (announced_ == kNewestFormat && untold_.empty()) return;
-  require_format(engine_, wanted());
-  const EngineInfo info = engine_.info();
-  const bool changed = std::exchange(announced_, info.format) != info.format;
-  PeerNet* net = role_.peering().net();
-  if (net == nullptr) return;
-  if (changed) {
-    for (const NodeId node : net->nodes()) untold_.insert(node);
-  }
-  std::erase_if(untold_, [&](NodeId node) {
-    const PeerLink* link = net->link(node);
-    if (link == nullptr || !link->has(kFeature02) || link->peer().store == 0) return true;
-    const Message message{0, 0, net->self(), {node, 0}, StoreIs{info.format, info.parts}};
-    return net->send(message) != SendResult::kFull;
-  });
+  if (!engine_.info().allows(kNewestFormat)) require_format(engine_, wanted());
 }
 
 // The map and the shared users are no entries of this node's log, but an older release would
@@ -39,12 +25,14 @@ StoreFormat UpgradeKeeper::wanted() const {
 StoreFormat UpgradeKeeper::format_of_voters() const {
   const PeerNet* net = role_.peering().net();
   if (net == nullptr) return StoreFormat::kAnyRelease;
+  StoreFormat format = StoreFormat::kAnyRelease;
   for (const Member& voter : role_.shards().first()->replica()->core().members()) {
     const PeerLink* link = net->link(voter.node);
     if (link == nullptr || !link->up() || link->peer() != voter) continue;
-    if (link->store().format >= kNewestFormat) return kNewestFormat;
+    // The formats before that of 0.2.0 follow from what a store holds, and are nobody's decision.
+    if (link->store().format >= StoreFormat::kOf02) format = std::max(format, link->store().format);
   }
-  return StoreFormat::kAnyRelease;
+  return std::min(format, kNewestFormat);
 }
 
 }  // namespace holdfast

@@ -8,8 +8,6 @@
 // Threads: the reactor's.
 #pragma once
 
-#include <set>
-
 #include "engine/engine.h"
 #include "node/cluster/node_role.h"
 #include "server/gateways/shared_keeper.h"
@@ -22,7 +20,6 @@ class UpgradeKeeper {
   UpgradeKeeper(Engine& engine, NodeRole& role, const SharedKeeper& shared)
       : engine_(engine), role_(role), shared_(shared) {}
 
-  void connected(NodeId node) { untold_.insert(node); }
   // Called at the end of each turn.
   void look();
 
@@ -33,8 +30,6 @@ class UpgradeKeeper {
   Engine& engine_;
   NodeRole& role_;
   const SharedKeeper& shared_;
-  StoreFormat announced_ = StoreFormat::kAnyRelease;
-  std::set<NodeId> untold_;  // peers that have yet to be sent StoreIs
 };
 
 }  // namespace holdfast

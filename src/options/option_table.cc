@@ -28,6 +28,8 @@ const WordSet<Mode> kModeWords{"standalone, storage, coordinator, gateway",
                                 {"storage", Mode::kStorage},
                                 {"coordinator", Mode::kCoordinator},
                                 {"gateway", Mode::kGateway}}};
+const WordSet<Founding> kFoundingWords{"auto, manual",
+                                       {{"auto", Founding::kAuto}, {"manual", Founding::kManual}}};
 const WordSet<Replication> kReplicationWords{
     "none, raft", {{"none", Replication::kNone}, {"raft", Replication::kRaft}}};
 const WordSet<EvictionPolicy> kEvictionWords{
@@ -353,7 +355,17 @@ const OptionSpec kTable[] = {
      "How many storage nodes to wait for before shards are placed on them. 0: as many as "
      "cluster.replicas. Coordinators use this when they create a cluster. In a group: how many of "
      "cluster.members start it, lowest numbers first (0: all). The others join when they start "
-     "with an empty data.dir."},
+     "with an empty data.dir. If the first ones lose their disks, they begin anew without the "
+     "others' data, unless cluster.founding or cluster.label_copy prevents that."},
+    {choice(&O::cluster_founding, kFoundingWords), "cluster.founding", "", "", kAtStart,
+     "What happens when all the first nodes of a group or cluster start with an empty data.dir. "
+     "auto: they begin a new one, unless the file of cluster.label_copy exists on one of them. "
+     "manual: they wait for 'holdfast found'."},
+    {any_text(&O::cluster_label_copy), "cluster.label_copy", "", "", kAtStart,
+     "A file in which this node remembers its group or cluster. Keep it on another disk than "
+     "data.dir. Once it exists, the node refuses the disk of another deployment, and does not "
+     "begin a new one when its own disk is missing. A relative path starts at the configuration "
+     "file's directory. Empty: there is none. It needs machine.processes 1."},
     {integer(&O::cluster_failure_timeout_ms, 250, 60000), "cluster.failure_timeout_ms", "", "ms",
      kAtStart,
      "A primary that has been silent for this long is replaced. Use the same value on all nodes, "

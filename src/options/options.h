@@ -26,6 +26,7 @@ enum class EngineType : uint8_t { kDisk, kMem, kRocks };
 enum class Durability : uint8_t { kAlways, kInterval, kNone };
 enum class Mode : uint8_t { kStandalone, kStorage, kCoordinator, kGateway };
 enum class Replication : uint8_t { kNone, kRaft };
+enum class Founding : uint8_t { kAuto, kManual };
 enum class ConsoleAccess : uint8_t { kNo, kLocal, kRemote };
 enum class EvictionPolicy : uint8_t {
   kNone,
@@ -153,6 +154,8 @@ struct Options {
   uint32_t cluster_shards = 1;
   uint32_t cluster_replicas = 3;
   uint32_t cluster_first_nodes = 0;
+  Founding cluster_founding = Founding::kAuto;
+  std::string cluster_label_copy;
   int64_t cluster_failure_timeout_ms = 250;
   bool cluster_lease_reads = true;
   int64_t cluster_busy_timeout_ms = 15000;
@@ -179,7 +182,8 @@ struct Options {
 
   LogOptions log;
 
-  std::string config_file;  // absolute path of the file read at start; empty if none
+  uint64_t accepted_identity = 0;  // by GATEWAY ACCEPT, for the gateway that starts anew
+  std::string config_file;         // absolute path of the file read at start; empty if none
   // Names of options from the environment, from a file of their own, or from --password. CONFIG
   // REWRITE leaves them as config_file has them.
   std::vector<std::string_view> external;

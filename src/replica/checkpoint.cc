@@ -585,4 +585,10 @@ void Checkpoint::ended(const Status& status) {
   for (Done& done : waiters) done(status);
 }
 
+void Checkpoint::give_up_copy(const Membership& members, const Engine::Done& done) {
+  stop([this, state = encode_unfinished_state(members), done] {
+    engine_.finish_checkpoint(shard_, {finished_seq(), state}, done);
+  });
+}
+
 }  // namespace holdfast

@@ -87,6 +87,8 @@ class Checkpoint : private RecordOwner {
   // when none runs; one that waits for commits is given up.
   void stop(const std::function<void()>& done);
   void go_on() { stopped_ = false; }
+  // Marks the copy as useless in its store, so that the next start gets a new one from the primary.
+  void give_up_copy(const Membership& members, const Engine::Done& done);
   // The keyspace is wrong: no further image is taken before begin_tracking().
   void halt() { stopped_ = halted_ = true; }
 

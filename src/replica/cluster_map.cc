@@ -14,6 +14,7 @@ constexpr uint8_t kVersionElastic = 2;       // of a map whose slots may move
 constexpr uint8_t kVersionDevices = 3;       // of such a map with devices
 constexpr uint8_t kVersionTransactions = 4;  // of any map with cross-shard transactions
 constexpr uint8_t kVersionOf02 = 5;          // of such a map with StoreFormat::kOf02
+constexpr uint8_t kVersionOf03 = 6;          // of such a map with StoreFormat::kOf03
 // Above these a decoder believes nothing.
 constexpr size_t kMaxNodes = 4096;
 constexpr size_t kMaxShards = kSlotCount;
@@ -194,7 +195,8 @@ std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   Fields io = Fields::writing(&out);
   uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
   if (map.transactions && reader >= MapReader::kKnowsNoFormat) version = kVersionTransactions;
-  if (map.allows(StoreFormat::kOf02) && reader == MapReader::kKnowsAll) version = kVersionOf02;
+  if (map.allows(StoreFormat::kOf02) && reader >= MapReader::kKnowsNoLabels) version = kVersionOf02;
+  if (map.allows(StoreFormat::kOf03) && reader == MapReader::kKnowsAll) version = kVersionOf03;
   io.fixed(version);
   map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
   return out;
@@ -204,12 +206,13 @@ Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
   Fields in = Fields::reading(bytes);
   uint8_t version = 0;
   in.fixed(version);
-  if (version > kVersionOf02) return written_by_newer("map", version);
+  if (version > kVersionOf03) return written_by_newer("map", version);
   if (version < kVersion) return Status::corrupt("cluster map: another version");
   ClusterMap map;
   map.elastic = version >= kVersionElastic;
   map.transactions = version >= kVersionTransactions;
   if (version >= kVersionOf02) map.format = StoreFormat::kOf02;
+  if (version >= kVersionOf03) map.format = StoreFormat::kOf03;
   map_fields(in, map, version, false);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;

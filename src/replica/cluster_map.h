@@ -161,6 +161,7 @@ enum class MapReader : uint8_t {
   kKnowsNoDevices,
   kKnowsNoTransactions,
   kKnowsNoFormat,
+  kKnowsNoLabels,
   kKnowsAll
 };
 

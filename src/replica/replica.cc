@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "replica/consensus/coordinated_core.h"
 #include "replica/consensus/elected_core.h"
+#include "replica/consensus/forks.h"
 #include "replica/required_format.h"
 
 namespace holdfast {
@@ -74,6 +75,49 @@ void Replica::evict_old_entries() {
   if (!followed_) core_->evict_log(old_);
 }
 
+LogPosition Replica::known_commit() const {
+  return recalled_.seq > core_->committed().seq ? recalled_ : core_->committed();
+}
+
+LogPosition Replica::possible_commit() const {
+  return doubted_.seq > known_commit().seq ? doubted_ : known_commit();
+}
+
+// An entry can be committed by the others before it is on this device.
+void Replica::recall_commit(const LogPosition& at) {
+  const LogPosition& last = core_->last();
+  if (at.seq > last.seq && at.epoch == last.epoch) {
+    recalled_ = last;
+  } else if (at.seq > core_->committed().seq) {
+    const Result<LogPosition> own = core_->tail().position(at.seq);
+    if (own.ok() && own.value() == at) recalled_ = at;
+  }
+}
+
+// The very first entry of an epoch has no time, and so can be the same on both sides of a fork.
+const std::vector<LogPosition>& Replica::beginnings() {
+  constexpr size_t kMaxEpochs = 8;
+  const LogPosition commit = known_commit();
+  const Epoch epoch = commit.epoch;
+  if (epoch <= looked_up_ || failed_) return beginnings_;
+  Seq second = 2;
+  for (const EpochEnd& end : core_->tail().summary().ended) {
+    if (end.epoch < epoch) second = end.last + 2;
+  }
+  if (commit.seq < second) return beginnings_;
+  looked_up_ = epoch;
+  const Result<LogPosition> found = core_->tail().position(second);
+  if (found.ok() && found.value().epoch == epoch) beginnings_.push_back(found.value());
+  if (beginnings_.size() > kMaxEpochs) beginnings_.erase(beginnings_.begin());
+  return beginnings_;
+}
+
+void Replica::recall_beginning(const LogPosition& at) {
+  if (at.epoch <= looked_up_ || lacks_entry(core_->tail().summary(), at)) return;
+  looked_up_ = at.epoch;
+  beginnings_.push_back(at);
+}
+
 void Replica::end() {
   failed_ = true;
   core_->forget_log();
@@ -101,7 +145,12 @@ void Replica::handle(const Event& event) {
   core_->device_wrote(engine_.last_write_ns());
   core_->step(event, now_ns(), &actions);
   lease_end_ns_ = core_->lease_end_ns();
-  if (std::holds_alternative<SnapshotInstalled>(event)) logged_ = core_->last().seq;
+  if (std::holds_alternative<SnapshotInstalled>(event)) {
+    logged_ = core_->last().seq;
+    recalled_ = doubted_ = {};
+    beginnings_.clear();
+    looked_up_ = 0;
+  }
   if (const auto* log = std::get_if<LogFollowed>(&event)) followed_ = log->followed;
   for (Action& action : actions) perform(action);
   if (std::holds_alternative<ChangeMembers>(event)) {
@@ -214,6 +263,8 @@ void Replica::perform(Action& action) {
   } else if (const auto* cut = std::get_if<TruncateLog>(&action)) {
     log_info("log truncated", {{"shard", uint64_t{shard_}}, {"kept", cut->last_kept}});
     logged_ = cut->last_kept;
+    if (recalled_.seq > logged_) recalled_ = {};
+    if (doubted_.seq > logged_) doubted_ = {};
     engine_.truncate_suffix(shard_, cut->last_kept, when_written(cut->write, 0));
   } else if (const auto* save = std::get_if<SaveHardState>(&action)) {
     engine_.save_hard_state(shard_, save->state, when_written(save->write, 0));

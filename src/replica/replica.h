@@ -42,6 +42,20 @@ class Replica final : public LogSource {
   void set_absent(bool absent) { absent_ = absent; }
   bool is_absent() const { return absent_; }
 
+  // The newest entry of the log that is known to be committed, be it from before this start.
+  LogPosition known_commit() const;
+  // That entry was committed before this start. It is ignored unless it is of this log.
+  void recall_commit(const LogPosition& at);
+  // The node has lost its record of commits, so any entry that the log has now may be committed.
+  void doubt_commits() { doubted_ = core_->last(); }
+  // The newest entry that must not be dropped unseen: known_commit(), unless there is such a doubt.
+  LogPosition possible_commit() const;
+  // The second entries of the newest epochs that have commits, as far as this node has seen them.
+  // They outlast the log, and tell apart two epochs that have the same number (forks.h).
+  const std::vector<LogPosition>& beginnings();
+  // Restores a beginning that was known before this start. Beginnings are given oldest first.
+  void recall_beginning(const LogPosition& at);
+
   void receive(const Message& message);
   void send(MessageBody body, const Member& to);
   // An event that comes while actions are done (an engine may complete at once) waits for its turn.
@@ -91,6 +105,9 @@ class Replica final : public LogSource {
   bool ticking_ = false;
   int64_t lease_end_ns_ = ReplicaCore::kNever;  // the core's, asked for once an event
   Seq logged_ = 0;                              // given to the engine
+  LogPosition recalled_, doubted_;
+  std::vector<LogPosition> beginnings_;
+  Epoch looked_up_ = 0;  // the newest epoch whose beginning was looked for
   bool failed_ = false;
   bool absent_ = false;
   Lifetime lifetime_;

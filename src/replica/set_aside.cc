@@ -63,7 +63,8 @@ class SetAside::Job {
   // The node's own store needs room too, so a tenth of the disk, or 1 GiB, has to stay free.
   void watch() {
     owner_.reactor_.run_after(kWatchMs, lifetime_.guard([this] { watch(); }));
-    if (owner_.options_.data_set_aside_s == 0 || !has_data()) return end({});
+    const bool is_wanted = owner_.options_.data_set_aside_s != 0 || name().starts_with(kLostWrites);
+    if (!is_wanted || !has_data()) return end({});
     const DiskRoom room = owner_.disk_.room(owner_.options_.data_dir);
     const uint64_t reserve = std::min<uint64_t>(room.bytes / 10, 1 << 30);
     if (store_ != nullptr) {
@@ -181,11 +182,12 @@ void SetAside::look() {
       continue;
     }
     const int64_t keep_s = options_.data_set_aside_s;
-    const bool stays =
-        keep_s != 0 && kept.since_s > now_s - keep_s && disk_.exists(path(kept) + kCompleteFile);
+    const bool is_lost = kept.name.starts_with(kLostWrites);
+    const bool stays = (is_lost || (keep_s != 0 && kept.since_s > now_s - keep_s)) &&
+                       disk_.exists(path(kept) + kCompleteFile);
     // Of four with one name, the smaller of the two in the middle goes.
     const auto keys = [this](const Kept& each) { return keys_in(disk_, path(each)); };
-    if (stays && kept_.size() >= 3 && kept_.end()[-3].name == kept.name) {
+    if (stays && !is_lost && kept_.size() >= 3 && kept_.end()[-3].name == kept.name) {
       const auto smaller = kept_.end() - (keys(kept_.end()[-2]) > keys(kept_.back()) ? 1 : 2);
       to_remove.push_back(std::move(*smaller));
       kept_.erase(smaller);
@@ -218,6 +220,7 @@ bool SetAside::remove_some(const std::string& directory) {
 std::vector<std::string> SetAside::describe() const {
   std::vector<std::string> lines;
   for (const Kept& kept : kept_) {
+    if (kept.name.starts_with(kLostWrites)) continue;
     const std::time_t until = kept.since_s + options_.data_set_aside_s;
     lines.push_back(fmt::format(
         "discarded data is set aside in {} until {:%Y-%m-%d %H:%M} UTC; holdfast rescue reads it",
@@ -228,12 +231,22 @@ std::vector<std::string> SetAside::describe() const {
 
 std::vector<Problem> SetAside::problems() const {
   std::vector<Problem> found;
+  for (const Kept& kept : kept_) {
+    if (!kept.name.starts_with(kLostWrites)) continue;
+    found.push_back(
+        {"lost-writes",
+         "the other copies have lost acknowledged writes; the copy that has them is set aside in " +
+             path(kept)});
+  }
   for (const Job* job : jobs_) {
     if (job->trouble().empty()) continue;
     found.push_back({"set-aside " + job->name(),
                      fmt::format("data ({}) cannot be set aside before it is discarded: {}. Free "
-                                 "space, or delete it with CONFIG SET data.set_aside_s 0",
-                                 job->name(), job->trouble())});
+                                 "space{}",
+                                 job->name(), job->trouble(),
+                                 job->name().starts_with(kLostWrites)
+                                     ? ""
+                                     : ", or delete it with CONFIG SET data.set_aside_s 0")});
   }
   return found;
 }

@@ -32,6 +32,9 @@ class Shard;
 class SetAside {
  public:
   class Job;
+  // Data whose name begins so has writes that were lost by mistake. It is a problem, and stays,
+  // until an operator removes it.
+  static constexpr std::string_view kLostWrites = "lost-writes-";
 
   // All references outlive it, and it outlives its jobs.
   SetAside(Reactor& reactor, Disk& disk, Random& random, const Options& options);

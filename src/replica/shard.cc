@@ -110,7 +110,6 @@ void Shard::emit(const Effect& effect) {
     const PartStore::LoadLimit limit(keyspace_.parts());  // a replica will have no choice
     load_pages(effect, keyspace_);
   }
-  keyspace_.parts().defer_reads(false);  // The command cannot begin again any more.
   if (tried_ != nullptr) [[unlikely]]
     return try_effect(effect);
   HF_ASSERT(effect.type != EffectType::kRename || !keyspace_.renames().has_copies());  // N2
@@ -128,6 +127,7 @@ void Shard::emit(const Effect& effect) {
   if (effect.db != 0 && options_.shares_store) writer_.require(kEntryVersionShared);
   emitted_ = true;
   if (undo_.is_begun()) save_for_undo(effect);
+  keyspace_.parts().defer_reads(false);  // The command cannot begin again any more.
   if (!undo_.is_begun()) {
     for (size_t i = first; i < listeners_end_; ++i) {
       if (listeners_[i] != nullptr) listeners_[i]->before(*this, effect);
@@ -148,15 +148,15 @@ void Shard::emit(const Effect& effect) {
   }
 }
 
-// Edits of lists and streams on the device are costly once the whole undo would have so much.
+// Edits of lists and streams on the device are costly once the whole undo would have cheap_bytes_.
 void Shard::save_for_undo(const Effect& effect) {
-  constexpr uint64_t kCheapBytes = 16 << 20;
-  if (!undo_if_cheap_) return undo_.save(effect, last_.seq);
+  if (cheap_bytes_ == 0) return undo_.save(effect, last_.seq);
   try {
     const PartStore::OtherLimit limit(keyspace_.parts(),
-                                      kCheapBytes - std::min(undo_.bytes(), kCheapBytes - 1));
+                                      cheap_bytes_ - std::min(undo_.bytes(), cheap_bytes_ - 1));
     undo_.save(effect, last_.seq);
   } catch (const std::exception&) {
+    keyspace_.parts().defer_reads(false);
     keep_effects();
   }
 }
@@ -174,6 +174,7 @@ void Shard::try_effect(const Effect& effect) {
     if (!mutant(Mutant::kRefuseSettlement)) tried_->resize(before);  // T10
     throw;
   }
+  keyspace_.parts().defer_reads(false);
   [&]() noexcept { apply(effect, last_.seq + 1, keyspace_); }();
   if (feeds) listeners_[0]->after(*this, effect, false);
 }
@@ -530,12 +531,9 @@ void Shard::give_up_copy() {
   log_error(
       "a damaged value is too large to be repaired by itself: the group has to send everything",
       {{"shard", uint64_t{options_.id}}});
-  checkpoint_.stop(lifetime_.guard([this] {
-    const CheckpointMeta meta{checkpoint_.finished_seq(), encode_unfinished_state(members_)};
-    engine_.finish_checkpoint(options_.id, meta, lifetime_.guard([this](const Status& status) {
-      if (!status.ok()) return fail(status);
-      if (events_.on_outdated) events_.on_outdated("a part of a value is damaged");
-    }));
+  checkpoint_.give_up_copy(members_, lifetime_.guard([this](const Status& status) {
+    if (!status.ok()) return fail(status);
+    if (events_.on_outdated) events_.on_outdated("a part of a value is damaged");
   }));
 }
 

@@ -183,11 +183,11 @@ class Shard final : private ReplicaOwner {
   // REQUIRES: begin_command() without a `run`, and nothing was emitted since.
   // With `tried`, the command is a *trial*: its effects go there (append_effect) instead of to the
   // log and the listeners, and must be undone.
-  // With `if_cheap`, the effects are kept as soon as one would be costly to undo.
-  void begin_undoable(std::string* tried = nullptr, bool if_cheap = false) {
+  // With `cheap_bytes`, the effects are kept as soon as undoing them would go through more.
+  void begin_undoable(std::string* tried = nullptr, uint64_t cheap_bytes = 0) {
     HF_ASSERT(!writer_.open());
     undo_.begin();
-    undo_if_cheap_ = if_cheap;
+    cheap_bytes_ = cheap_bytes;
     tried_ = tried;
   }
   void keep_effects();
@@ -354,8 +354,8 @@ class Shard final : private ReplicaOwner {
   EntryWriter writer_{&pending_};  // open between commands, too, while others may share the entry
   uint64_t run_ = 0;               // as given to begin_command()
   bool emitted_ = false;
-  bool undo_if_cheap_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
+  uint64_t cheap_bytes_ = 0;
   std::string* tried_ = nullptr;
   KeyLocks locks_{keyspace_.limits().hash_seed};
   KeptLog kept_log_{*this, options_.is_device};

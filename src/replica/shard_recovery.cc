@@ -44,6 +44,18 @@ Result<std::vector<RecoveredShard>> salvage_store(Engine& engine, ShardId id, co
   return salvaged;
 }
 
+// A copy that was given up stays marked as useless until its next checkpoint. If it is refilled
+// from the primary's log, nothing else would start one, and each start would empty it again.
+void unmark_when_trusted(Reactor& reactor, Shard& shard, const std::shared_ptr<const bool>& alive) {
+  constexpr int64_t kPollMs = 20;
+  reactor.run_after(kPollMs, [&reactor, &shard, alive] {
+    if (!*alive || shard.replica() == nullptr || shard.snapshots() == nullptr) return;
+    if (shard.checkpoint().finished_seq() != 0) return;
+    if (shard.replica()->core().trusted() && shard.commit_seq() != 0) shard.checkpoint().start();
+    unmark_when_trusted(reactor, shard, alive);
+  });
+}
+
 }  // namespace
 
 Result<std::vector<RecoveredShard>> open_store(Engine& engine, ShardId id, bool in_group) {
@@ -181,6 +193,7 @@ Status Shard::join_emptied(RecoveredShard recovered) {
   }
   checkpoint_.begin_tracking(0);
   recovered.checkpoint.seq = recovered.first_seq = recovered.last_seq = 0;
+  unmark_when_trusted(reactor_, *this, lifetime_.alive());
   return join(recovered, false);
 }
 

@@ -30,7 +30,16 @@ struct GroupPeer {
   bool knows_feeds = false;                                                 // its version does
   bool knows_newest_format = false;
   bool has_newest_format = false;
-  bool may_join = false;  // Its store has said that it is new, or was a member here before.
+  bool may_join = false;     // Its store has said that it is new, or was a member here before.
+  bool is_stranger = false;  // It is refused, because it has the data of another deployment.
+};
+
+// Whose data a node has.
+struct Belonging {
+  Identity identity = 0;
+  bool labelled = false;   // Its upgrade is finished, and so its store has a label.
+  bool is_nobody = false;  // Its store is empty, and no group or cluster has admitted it yet.
+  bool waits = false;      // It has a single server's data, with which its group may never begin.
 };
 
 class ClusterAdmin;
@@ -61,6 +70,8 @@ struct ServerHooks {
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
   std::function<StoreFormat()> store_format;  // 0 until the store is loaded
+  std::function<Belonging()> belonging = [] { return Belonging(); };
+  std::function<void()> order_founding;  // SHARD FOUND
   // "HOST:PORT" of a member for clients; empty: unknown.
   std::function<std::string(NodeId)> client_address;
   // In a cluster: "HOST:PORT" of who serves a slot that is not here; empty: nobody, as is known.

@@ -1,11 +1,12 @@
 """A single server becomes a group of three while clients write, and a single server again; and a
 store that is one of several copies is not taken for the only one."""
+import contextlib
 import select
 import shutil
 import socket
 
 from fixtures.cluster import STEADY, Cluster
-from fixtures.group import Group, writers
+from fixtures.group import Group, hand_over, replace_disk, writers
 from fixtures.growing import Nodes, attempt
 from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import contents, fill
@@ -75,7 +76,7 @@ def test_a_single_server_becomes_a_group_and_a_single_server_again():
         alone = Server(f"resp.port={nodes.ports[1]}", directory=nodes.directory / "1", wait=False)
         _, error = alone.process.communicate(timeout=30)
         check_equal(alone.process.returncode, 78)
-        check("one of several copies (nodes 1, 2, 3)" in error, error)
+        check("that of node 1 of group" in error and "one of several copies" in error, error)
         check("holdfast rescue" in error, error)
         nodes.start_member(1)
 
@@ -146,7 +147,8 @@ def test_a_group_that_has_begun_refuses_the_store_of_a_single_server():
             shutil.rmtree(late.directory / "data")
             fill_single_server(late.directory, changes)
             late.start()
-            check(serves_nothing(late.port), "there are two primaries")
+            with contextlib.suppress(ConnectionError):  # It may have stopped already.
+                check(serves_nothing(late.port), "there are two primaries")
             check_equal(late.process.wait(timeout=60), 78)
             late.close()
             check("has data too" in late.log() and "holdfast import" in late.log(), late.log())
@@ -167,9 +169,8 @@ def test_a_running_server_overwrites_no_group_that_has_begun():
         with Client(nodes.ports[primary]) as c:
             return "another group's data" in c.error("SHARD", "ADDMEMBER", node)
 
-    def lengths():
-        return [nodes.ask(node, "CONFIG", "GET", "slowlog-max-len").popitem()[1]
-                for node in (1, 2, 3)]
+    def lengths(*asked):
+        return [nodes.ask(node, "CONFIG", "GET", "slowlog-max-len").popitem()[1] for node in asked]
 
     with Nodes() as nodes:
         for node in 1, 2, 3:
@@ -180,21 +181,21 @@ def test_a_running_server_overwrites_no_group_that_has_begun():
         shutil.rmtree(nodes.directory / "1/data")
         fill_single_server(nodes.directory / "1", 5)
         nodes.start(1)
-        wait_for("both members have it", lambda: lengths() == [b"1", b"11", b"11"])
+        wait_for("both members have it", lambda: lengths(1, 2, 3) == [b"1", b"11", b"11"])
+        wait_for("a write", lambda: in_group("SET", "k", "group"))
+        nodes.servers[3].kill()  # Beside two members with data, the server would stop.
         nodes.ask(1, "CONFIG", "SET", "cluster.replication", "raft", "cluster.node", 1,
                   "cluster.members", nodes.members)
-        wait_for("refusals", lambda: refuses(1, 2) and refuses(1, 3))
-        wait_for("a write", lambda: in_group("SET", "k", "group"))
-        check_equal(lengths(), [b"1", b"11", b"11"])
+        wait_for("a refusal", lambda: refuses(1, 2))
+        check_equal(lengths(1, 2), [b"1", b"11"])
 
         # The group's last copy is safe even when the server has got a member of its own.
-        for node in 2, 3:
-            nodes.servers[node].kill()
+        nodes.servers[2].kill()
         shutil.rmtree(nodes.directory / "3/data")
-        for node in 2, 3:
-            nodes.start_member(node)
+        nodes.start_member(3)
         wait_for("node 3 can be added", lambda: attempt(nodes, "SHARD", "ADDMEMBER", 3))
         wait_for("node 3 votes", lambda: nodes.kinds().get(3) == "voter")
+        nodes.start_member(2)
         wait_for("a refusal", lambda: refuses(1, 2) or refuses(3, 2))
 
 
@@ -202,17 +203,12 @@ def test_the_store_of_a_single_server_waits_for_all_founders():
     """A member that does not answer may have a group's data, even if most of them are empty."""
     with Nodes() as nodes:
         fill_single_server(nodes.directory / "3", 1)
-        with Server("cluster.replication=raft", f"cluster.members={nodes.members}",
-                    "cluster.node=3", "cluster.first_nodes=2", f"resp.port={nodes.ports[3]}",
-                    directory=nodes.directory / "3", wait=False) as spare:
-            _, error = spare.process.communicate(timeout=30)
-            check(spare.process.returncode == 78 and "cluster.first_nodes" in error, error)
         for node in 3, 1:
             nodes.start_member(node)
             check(serves_nothing(nodes.ports[3]), f"it serves once node {node} has started")
         check(b"waits until the other members" in nodes.ask(3, "INFO", "health"), "the problem")
-        with Client(nodes.ports[3]) as c:
-            check("restart it" in c.error("CONFIG", "SET", "cluster.replication", "none"), "advice")
+        nodes.ask(3, "CONFIG", "SET", "cluster.replication", "none")
+        check_equal(nodes.ask(3, "SET", "k", "single", "GET"), b"single")
         nodes.servers[3].stop()
         for node in 3, 2:
             nodes.start_member(node)
@@ -272,6 +268,37 @@ def test_a_single_server_with_databases_becomes_a_cluster():
             client("AUTH", "app", "word")
             found = contents(client)[0]
             check_equal((found[1], found[15][2]), (wanted[0][0][1], 0), "databases 1 and 15")
+
+
+def test_a_former_member_is_added_with_its_data_by_a_primary_that_came_later():
+    def voters():
+        return sorted(member["node"] for member in group.shard(group.primary())["members"]
+                      if member["kind"] == b"voter" and member["connected"])
+
+    def order(*words):
+        wait_for(f"SHARD {words}", lambda: group.ask(group.primary(), "SHARD", *words))
+
+    for knows_of_removal in False, True:
+        with Group("cluster.failure_timeout_ms=1000", "engine.wal_bytes=8mb", count=4) as group:
+            hand_over(group, 1)
+            group.ask(1, "SET", "k", "v")
+            group.wait_applied(4)
+            if not knows_of_removal:
+                group.kill(4)
+            order("REMOVEMEMBER", 4)
+            if knows_of_removal:
+                wait_for("node 4 to know", lambda: len(group.shard(4)["members"]) == 3)
+                group.kill(4)
+            replace_disk(group, 1, 2)
+            wait_for("the new store to vote", lambda: voters() == [1, 2, 3])
+            if knows_of_removal:  # Then the primary need not have the old log.
+                group.ask(2, "SAVE")
+                group.kill(2)
+                group.start(2)
+            hand_over(group, 2)
+            group.start(4)
+            order("ADDMEMBER", 4)
+            wait_for("node 4 to vote", lambda: voters() == [1, 2, 3, 4])
 
 
 if __name__ == "__main__":

@@ -99,23 +99,23 @@ def test_a_group_grows_and_gets_new_certificates():
         follow(site, "add db4.example" + where)
         wait_for("it is a member", lambda: site.shell(
             login + "holdfast cli -e -h 10.0.0.1 -p 6379 shard info").count("\nvoter\n") == 4)
-        check("4=db4.example" in site.shell("10.0.0.1/enter cat /etc/holdfast/member1.yaml"),
+        check("4=db4.example" in site.shell("ssh 10.0.0.1 cat /etc/holdfast/member1.yaml"),
               "the new member is remembered")
 
         before = {host: certificate_at(host, ca) for host in HOSTS}
         follow(site, "renew --days 30" + where)
-        site.shell("kill -HUP $(cat member*.pid)")
+        site.shell("kill -HUP $(cat */run/holdfast@*.pid)")
         for host, old in before.items():
             wait_for("a new certificate", lambda: certificate_at(host, ca) != old)
             check_equal(certificate_at(host, ca)["subjectAltName"], old["subjectAltName"])
         check_equal(site.shell(login + "holdfast cli -h db4.example -p 6379 get k"), "v\n")
 
-        said = site.shell('10.0.0.1/enter sh "$PWD/it\'s here/10.0.0.1/install"', expect=1)
+        said = site.shell("ssh 10.0.0.1 'sh ../*here/10.0.0.1/install'", expect=1)
         check("exists and differs" in said, said)
-        site.shell("db4.example/enter sh -c 'echo 127.0.1.1 db4.example >/etc/hosts'")
-        said = site.shell('db4.example/enter sh "$PWD/it\'s here/db4.example/install"', expect=1)
+        site.shell("ssh db4.example 'echo 127.0.1.1 db4.example >/etc/hosts'")
+        said = site.shell("ssh db4.example 'sh ../*here/db4.example/install'", expect=1)
         check("loopback" in said, said)
-        said = site.shell('10.0.0.1/enter sh "$PWD/it\'s here/renewal-1/fd00__3/install"', expect=1)
+        said = site.shell("ssh 10.0.0.1 'sh ../*here/renewal-1/fd00__3/install'", expect=1)
         check("this folder is for fd00::3" in said, said)
 
 

@@ -16,6 +16,7 @@ import time
 
 import pytest
 
+import slips_test as slips
 from fixtures import load
 from fixtures.harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info,
                               main, run, wait_for)
@@ -25,6 +26,7 @@ from fixtures.small_clusters import (KEYS, count, fill, hand_over_often, is_refu
                                      status, swap_disks)
 
 pytestmark = pytest.mark.upgrade
+FORMAT_OF_02, NEWEST_FORMAT = 4, 5
 
 
 def old_binary():
@@ -39,6 +41,23 @@ def old_knows(command):
     """JSON.SET came with format 3, and FEED with the second release."""
     with ServerOf(old_binary()) as server, server.client() as c:
         return c("COMMAND", "INFO", command) != [None]
+
+
+@functools.cache
+def old_format():
+    """The format of the old release's new stores, or 0 if it is too old to tell."""
+    with ServerOf(old_binary()) as server, server.client() as c:
+        return int(info(c).get("store_format", 0))
+
+
+def old_has_newest_format():
+    """If so, its new stores are finished for this build too, and nothing waits for the finish."""
+    return old_format() == NEWEST_FORMAT
+
+
+def format_of_old(shape):
+    """The format that this build finds in the new stores of the old release."""
+    return old_format() or (3 if shape == "cluster" and old_knows("JSON.SET") else 2)
 
 
 # What closes the way back to some release: its shapes, the commands, and a question about it.
@@ -90,7 +109,7 @@ def go_back(shape, engine, closer, saves):
         for server in nodes.servers:
             server.process.stdout.readline()  # It is ready, or has ended.
         did = wait_for("the old program to refuse or to work", outcome, 60)
-        if closer == "finish":
+        if closer == "finish" and not old_has_newest_format():
             wait_for("all to refuse", lambda: not any(s.runs() for s in nodes.servers))
         elif closer == "nothing" or old_knows("FEED" if closer in OF_SECOND_RELEASE
                                               else "JSON.SET"):
@@ -122,13 +141,13 @@ def test_finishing_needs_all_nodes_and_no_restart():
                 nodes.start(BINARY, 0, 2)
                 wait_for("both releases", lambda: len(
                     {node["version"] for node in nodes.upgrade()["nodes"]}) == 2)
-            wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
+            if not old_has_newest_format():
+                wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
             nodes.start(BINARY)
-            has_transactions = shape == "cluster" and old_knows("JSON.SET")
-            nodes.wait_for_format(3 if has_transactions else 2)
-            check(not nodes.upgrade()["finished"], "it has finished by itself")
+            nodes.wait_for_format(format_of_old(shape))
+            check_equal(nodes.upgrade()["finished"], old_has_newest_format())
             wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
-            nodes.wait_for_format(4)
+            nodes.wait_for_format(NEWEST_FORMAT)
             told = run(BINARY, "status", "--port", nodes.gateway, expect=None)
             check("finished; the way back is closed" in told, told)
             wait_for("it once more", lambda: nodes.finish(nodes.gateway).returncode == 0)
@@ -140,15 +159,100 @@ def test_finishing_needs_all_nodes_and_no_restart():
             check_equal(nodes.ask(("LLEN", "jobs")), length)
 
 
+def labels(nodes):
+    """The fields of each node's label, or None where it has none."""
+    files = [server.directory / "data/label" for server in nodes.servers]
+    return [dict(map(str.split, file.read_text().splitlines())) if file.exists() else None
+            for file in files]
+
+
+def finish_and_check_labels(nodes, shape):
+    wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
+    wait_for("all labels", lambda: all(labels(nodes)))
+    found = labels(nodes)
+    roles = ["member"] * 3 if shape == "group" else ["storage", "storage", "coordinator"]
+    check_equal([(label["role"], label["node"]) for label in found], list(zip(roles, "123")))
+    for port, label in zip(nodes.ports, found):
+        with Client(port) as c:
+            check_equal({info(c)["identity"], label["identity"]}, {found[0]["identity"]})
+    check(int(found[0]["identity"], 16) != 0, "there is no identity")
+    return found
+
+
+@pytest.mark.parametrize("shape", ["group", "cluster"])
+def test_labels_wait_for_the_finish(shape):
+    if old_has_newest_format():
+        return
+    keys = [b"{k}%d" % n for n in range(4)]
+    with Nodes(shape) as nodes:
+        for binary, key in zip([old_binary(), BINARY] * 2, keys):
+            nodes.start(binary)
+            wait_for("a write", lambda: nodes.at_owner([("SET", key, key)]), 60)
+            check_equal(labels(nodes), [None] * 3)
+        finished = finish_and_check_labels(nodes, shape)
+        check_equal(nodes.ask(("MGET", *keys)), keys)
+
+        nodes.start(old_binary(), wait=False)
+        for server in nodes.servers:
+            told = server.process.communicate(timeout=60)[1]
+            check(f"the store has format {NEWEST_FORMAT}" in told, told)
+        nodes.start(BINARY)
+        check_equal(nodes.ask(("MGET", *keys)), keys)
+        check_equal(labels(nodes), finished)
+
+
+def test_a_wrong_number_does_not_become_the_label_of_an_old_member():
+    if old_has_newest_format():
+        return
+    with Nodes("group") as nodes:
+        nodes.start(old_binary())
+        wait_for("the group forms", lambda: nodes.at_owner([("SET", "k", "first")]))
+        nodes.servers[2].kill()  # Its port for the other members has to be free.
+        wait_for("a write that both others have", lambda: nodes.at_owner([("SET", "k", "v")]))
+        slipped = nodes.servers[1]
+        slipped.sets.append("cluster.node=3")
+        nodes.start(BINARY, 1, wait=False)
+        told = slipped.process.communicate(timeout=60)[1]
+        check("node 2 of its group; cluster.node says 3" in told, told)
+        check_equal(labels(nodes), [None] * 3)
+        slipped.sets.pop()
+        nodes.start(BINARY)
+        finish_and_check_labels(nodes, "group")
+        check_equal(nodes.ask(("GET", "k")), b"v")
+
+
 def test_new_stores_start_finished():
     for shape in SHAPES:
         with Nodes(shape) as nodes:
             nodes.start(BINARY)
             nodes.ask(("MSET", "a", 1, "b", 2))
-            nodes.wait_for_format(4)
+            nodes.wait_for_format(NEWEST_FORMAT)
             nodes.lose_disk(0)
             nodes.start(BINARY, 0)
-            nodes.wait_for_format(4)
+            nodes.wait_for_format(NEWEST_FORMAT)
+
+
+def test_a_storage_node_refuses_what_the_old_version_wrote_for_another():
+    with Nodes("cluster") as nodes:
+        nodes.start(old_binary())
+        wait_for("a write", lambda: nodes.at_owner([("SET", "k", "v")]))
+        nodes.start(BINARY, 0, 2)
+        slipped = nodes.servers[1]
+        slipped.sets.append("cluster.node=9")
+        nodes.start(BINARY, 1, wait=False)
+        if slipped.process.stdout.readline():  # The first release kept no map.
+            check(not old_knows("FEED"), "it has started")
+            wait_for("the coordinator to refuse it", lambda: "those of node 2" in run(
+                BINARY, "status", "--port", nodes.ports[2], expect=None))
+        else:
+            told = slipped.process.communicate()[1]
+            check(("that of storage node 2 " if old_has_newest_format() else
+                   "node 2 of its cluster; cluster.node says 9") in told, told)
+        check_equal(any(labels(nodes)), old_has_newest_format(), "whether there are labels")
+        slipped.sets.pop()
+        nodes.start(BINARY, 1)
+        check_equal(nodes.ask(("GET", "k")), b"v")
+        finish_and_check_labels(nodes, "cluster")
 
 
 def test_a_new_member_leaves_the_way_back_open():
@@ -162,7 +266,8 @@ def test_a_new_member_leaves_the_way_back_open():
         (single.directory / "data").rename(nodes.servers[1].directory / "data")
         nodes.start(BINARY)
         wait_for("a whole group", lambda: run(BINARY, "status", "--port", nodes.ports[0]), 60)
-        nodes.wait_for_format(2)
+        nodes.wait_for_format(format_of_old("group"))
+        check_equal(any(labels(nodes)), old_has_newest_format(), "whether there are labels")
         nodes.start(old)
         wait_for("the key", lambda: nodes.at_owner([("GET", "k")]) == [b"v"])
 
@@ -256,11 +361,31 @@ def test_aliases_and_new_vectors_wait_for_the_finish():
         nodes.start(BINARY)
         with Client(nodes.ports[0]) as c:
             c("FT.CREATE", "i", "SCHEMA", "f", "TAG")
-            for command in commands:
-                check("upgrade finish" in c.error(*command), command)
-            c("SHARD", "UPGRADE", "FINISH")
+            if old_format() < FORMAT_OF_02:
+                for command in commands:
+                    check("upgrade finish" in c.error(*command), command)
+                c("SHARD", "UPGRADE", "FINISH")
             for command in commands:
                 wait_for(command[0], lambda: c.pipeline([command]) == ["OK"])
+
+
+def test_a_library_that_the_old_version_cannot_read_waits_for_the_finish():
+    if old_has_newest_format():
+        return
+    body = "\nredis.register_function('f', function() return 1 end)"
+    quoted = ["FUNCTION", "LOAD", "REPLACE", '#!lua name="q"' + body]
+    with ServerOf(BINARY) as finished, finished.client() as c:
+        c(*quoted)
+        dump = c("FUNCTION", "DUMP")
+    with Nodes("server", "disk") as nodes:
+        nodes.start(old_binary())
+        nodes.start(BINARY)
+        with Client(nodes.ports[0]) as c:
+            for command in quoted, ["FUNCTION", "RESTORE", dump]:
+                check("upgrade finish" in c.error(*command), command)
+            check_equal(c("FUNCTION", "LOAD", "#!LUA Name=q " + body), b"q")
+            c("SHARD", "UPGRADE", "FINISH")
+            wait_for("the library", lambda: c.pipeline([quoted]) == [b"q"])
 
 
 def test_a_rule_that_the_old_version_does_not_know_waits_for_the_finish():
@@ -277,7 +402,7 @@ def test_a_rule_that_the_old_version_does_not_know_waits_for_the_finish():
                                  for client, words in [(older, []), (c, ["SHARE"])])
                 check(shared == ["OK"] if known == ["OK"] else "finish" in str(shared), rule)
             c("SHARD", "UPGRADE", "FINISH")
-            share = ["SHARE", "ACL", "SETUSER", "u", "-@timeseries"]
+            share = ["SHARE", "ACL", "SETUSER", "u", "-@timeseries", "-shard|found"]
             wait_for("the rule", lambda: c.pipeline([share]) == ["OK"])
 
 
@@ -396,6 +521,32 @@ def common_identity(cluster):
     return wait_for("one identity", common)
 
 
+def test_a_clone_on_which_the_upgrade_is_tried_writes_nothing_to_the_original():
+    if old_format() < FORMAT_OF_02:
+        return  # Its nodes lack some of the settings that are used here.
+    with slips.deployment("cluster", slips.SECRET, shards=3) as production, \
+            slips.deployment("cluster", slips.OTHER_SECRET, "gateway.retry_ms=2000",
+                             shards=3) as staging:
+        originals = slips.everyone(production)
+        slips.kill(*originals)
+        slips.unmount(*originals)
+        for server in originals:
+            server.binary = old_binary()
+        slips.start(*originals)
+        slips.clone(production, staging)
+        coordinator, *others, early = slips.everyone(staging)
+        slips.start(coordinator, early)
+        wait_for("the coordinator's map", lambda: "is down" in slips.status(coordinator), 60)
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(Client(slips.door(early))) for _ in range(30)]
+            for number, client in enumerate(clients):
+                client.send("SET", f"staging{number}", 1)
+            check("OK" not in [client.read() for client in clients], "a write is acknowledged")
+        check_equal(slips.count(slips.door(originals[-1]), "staging"), 0, "writes in production")
+        slips.start(*others)
+        slips.write(slips.door(early), "staging")
+
+
 def test_nodes_of_the_old_version_are_told_from_strangers():
     """The stranger is an old node at new coordinators, and then a new node at old ones."""
     old = old_binary()
@@ -429,6 +580,8 @@ def test_nodes_of_the_old_version_are_told_from_strangers():
 
 def orders_that_wait():
     """The orders that a node or gateway of the old release holds up."""
+    if old_has_newest_format():
+        return []
     finish = ("SHARD", "UPGRADE", "FINISH")
     return [finish] if old_knows("JSON.SET") else [finish, ("SHARD", "TRANSACTIONS", "ON")]
 

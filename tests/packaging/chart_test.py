@@ -47,7 +47,7 @@ def test_wrong_values_are_refused():
     for wrong in ("replicas=4", "replicas=1", "replica=3", "mode=sentinel", "storage.size=8GB",
                   "resources.limits.memory=512m", "service.port=0", "tlsSecret=My_Secret",
                   "settings.resp.port=1", "settings.resp.password=x", "settings.requirepass=x",
-                  "backup.to=/backup", "backup.keep=1y"):
+                  "backup.to=/backup", "backup.keep=1y", "found=once"):
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True,
                               text=True)
         name = wrong.split("=")[0].split(".")[-1]
@@ -77,6 +77,21 @@ def test_a_backup_has_a_pod_that_no_service_selects():
     check_equal(container["envFrom"], [{"secretRef": {"name": "keys"}}])
     for service in (o for o in objects if o["kind"] == "Service"):
         check(not service["spec"]["selector"].items() <= pod["metadata"]["labels"].items(), service)
+
+
+def test_the_founding_job_follows_few_values():
+    def jobs(*sets):
+        return [o for o in render("db", *sets)[0] if o["kind"] == "Job"]
+
+    job, = jobs()
+    check_equal(jobs("found=null", "replicas=5", SMALL, "storage.className=a", "podAnnotations.a=b",
+                     "resources.limits.memory=2Gi"), [job])
+    check(jobs("image.tag=0.10.0")[0]["metadata"]["name"] != job["metadata"]["name"], "one name")
+    for without in "found=false", "image.tag=0.1.0", "image.tag=0.2.0-7":
+        check_equal(jobs(without), [], without)
+    labels = job["spec"]["template"]["metadata"]["labels"]
+    for service in (o for o in render("db")[0] if o["kind"] == "Service"):
+        check(not service["spec"]["selector"].items() <= labels.items(), service)
 
 
 def test_the_options_of_init_reach_every_pod_that_needs_them():
@@ -171,9 +186,36 @@ def test_real_controllers_upgrade_a_release_whose_pod_is_stuck():
         kube.broken.add(names[2])
         wait_for("it is down", lambda: not is_ready(kube.pods()[names[2]]))
         helm(*upgrade, "--set=image.tag=repaired")
+        check_equal(kube.jobs(), {}, "jobs of a release from an older chart")
 
         helm("install", "1db", CHART, values)
         check_equal(sorted(ready([f"holdfast-1db-{n}" for n in (1, 2, 3)])[1]), ["a", "b", "c"])
+
+
+def test_real_controllers_run_the_founding_job_once():
+    with ControlPlane() as kube:
+        def jobs_after(*words):
+            done = kube.helm(*words)
+            check(done.returncode == 0, done.stderr)
+            return list(kube.jobs())
+
+        install = ["install", "db", CHART, "--set=storage.className=local,minReadySeconds=0"]
+        upgrade = ["upgrade", "db", CHART, "--reuse-values"]
+        kube.add_node("a")
+        kube.broken.update(f"db-holdfast-{n}" for n in (1, 2, 3))
+        mistyped, = jobs_after(*install, "--set=image.tag=mistyped")
+        job, = jobs_after(*upgrade, "--set=image.tag=right")
+        check(job != mistyped, "the job has kept the wrong image")
+        kube.finish(job)
+
+        # No pod is ready, as when all volumes are empty.
+        check_equal(jobs_after(*upgrade, "--set=image.tag=next"), [job], "after an upgrade")
+        check_equal(jobs_after("rollback", "db"), [job], "after a rollback")
+        check_equal(jobs_after(*upgrade, "--set=found=false"), [])
+        check_equal(jobs_after(*upgrade, "--set=found=true"), [], "once the job has gone")
+
+        check_equal(len(jobs_after("install", "other", *install[2:], "--wait")), 1)
+        check_equal(jobs_after("uninstall", "other"), [])
 
 
 class PodClient(Client):
@@ -359,12 +401,17 @@ def test_a_plain_group():
         life_of_a_group(kube)
 
 
+def add_tls_secret(kube):
+    """Returns the context for a client."""
+    authority = Authority(kube.directory).sign("tls")
+    kube.secrets["tls"] = {name: (kube.directory / name).read_text()
+                           for name in ("tls.crt", "tls.key", "ca.crt")}
+    return authority.context(name=None)
+
+
 def test_a_group_with_tls():
     with Kube() as kube:
-        authority = Authority(kube.directory).sign("tls")
-        kube.secrets["tls"] = {name: (kube.directory / name).read_text()
-                               for name in ("tls.crt", "tls.key", "ca.crt")}
-        life_of_a_group(kube, "tlsSecret=tls", tls=authority.context(name=None))
+        life_of_a_group(kube, "tlsSecret=tls", tls=add_tls_secret(kube))
         with contextlib.suppress(OSError, ReplyError):
             PodClient(kube.endpoints("holdfast")[0], "a new one", None, timeout=5)
             check(False, "a client without TLS was served")
@@ -387,6 +434,59 @@ def test_a_cluster():
                 for command in ("1LAST --wait", "replicas=FEWER", "delete pvc"):
                     release.do(command, LAST="4", FEWER="3")
                 wait_for("it is forgotten", lambda: release.do("--forget", LAST="4") or True)
+
+
+def lose_all_volumes(kube, *sets, tls=None):
+    release = Release(kube, "holdfast", tls)
+
+    def ask(*command):
+        kube.wait_ready()
+        with release.connect(kube.endpoints("holdfast")[0], timeout=30) as client:
+            return client(*command)
+
+    def sync_with_volumes(old, new):
+        for pod in kube.pods.values():
+            pod.vanish()
+            volume = kube.directory / f"data-{pod.name}"
+            volume.rename(volume.with_suffix(old))
+            if volume.with_suffix(new).exists():
+                volume.with_suffix(new).rename(volume)
+        kube.helm("holdfast", f"podAnnotations.volumes={new}", named=False)
+        kube.publish()
+
+    def says_why():
+        pod = kube.pods["holdfast-1"]
+        status = pod.inside(["holdfast", "status", *(["--cacert=/tls/ca.crt"] if tls else [])])
+        done = subprocess.run(status, env=pod.env, capture_output=True, text=True, timeout=60)
+        return "all nodes that have started are empty" in " ".join(done.stdout.split())
+
+    kube.helm("holdfast", SMALL, *sets)
+    job, = kube.jobs.values()
+    check_equal(job.process.wait(60), 0, "the job's exit code")
+    check_equal(ask("SET", "key", "kept"), "OK")
+
+    sync_with_volumes(".true", ".empty")
+    wait_for("status says why the pods wait", says_why, 60)
+    check_equal(list(kube.jobs.values()), [job], "jobs after a sync")
+    check_equal(kube.endpoints("holdfast"), [], "pods that serve")
+
+    sync_with_volumes(".empty", ".true")
+    check_equal(ask("GET", "key"), b"kept")
+
+    sync_with_volumes(".true", ".empty")
+    wait_for("the pods still wait", says_why, 60)
+    release.do("holdfast found")
+    check_equal(ask("GET", "key"), None)
+
+
+def test_empty_volumes_of_a_group_wait_for_founding():
+    with Kube() as kube:
+        lose_all_volumes(kube, "tlsSecret=tls", tls=add_tls_secret(kube))
+
+
+def test_empty_volumes_of_a_cluster_wait_for_founding():
+    with Kube() as kube:
+        lose_all_volumes(kube, "mode=cluster")
 
 
 def test_pauses_of_the_tests_above():

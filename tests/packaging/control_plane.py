@@ -75,7 +75,7 @@ class ControlPlane:
         common = [f"--kubeconfig={self.config}", "--leader-elect=false", "--secure-port=0"]
         self.spawn("kube-scheduler", *common)
         self.spawn("kube-controller-manager", *common,
-                   "--controllers=statefulset,persistentvolume-binder")
+                   "--controllers=statefulset,job,persistentvolume-binder")
         self.ask("POST", "/apis/storage.k8s.io/v1/storageclasses", {
             "metadata": {"name": "local"}, "provisioner": "kubernetes.io/no-provisioner",
             "volumeBindingMode": "WaitForFirstConsumer"})
@@ -111,6 +111,18 @@ class ControlPlane:
 
     def pods(self):
         return {pod["metadata"]["name"]: pod for pod in self.ask("GET", PODS)["items"]}
+
+    def jobs(self):
+        found = self.ask("GET", "/apis/batch/v1/namespaces/default/jobs")["items"]
+        return {job["metadata"]["uid"]: job for job in found}
+
+    def finish(self, job):
+        """Lets the pod of the job with that UID succeed."""
+        name, = wait_for("the job's pod runs", lambda: [
+            name for name, pod in self.pods().items()
+            if job in pod["metadata"]["labels"].values() and is_ready(pod)], 120)
+        self.ask("PATCH", f"{PODS}/{name}/status", {"status": {"phase": "Succeeded"}})
+        wait_for("the job has succeeded", lambda: self.jobs()[job]["status"].get("succeeded"), 120)
 
     def has_seen(self, name):
         """Whether the controller has acted on the newest version of that StatefulSet."""

@@ -1,6 +1,6 @@
 """As much of Kubernetes as it takes to run the chart: pods with their rendered arguments,
 environment, user, volumes and probes, each with a network namespace and a new address for each
-life; a name server; a service; and the StatefulSet controller's order of work. Pods have two
+life; a name server; a service; jobs; and the StatefulSet controller's order of work. Pods have two
 addresses, but as with a service of one family, the name server knows only the IPv4 one.
 
 Waits are shortened: probes run every 50 ms, a dead pod leaves the service at once, preStop lasts
@@ -76,12 +76,12 @@ def make_network():
 class Pod:
     """One life of a pod. It has a network and files at once, and a process after start()."""
 
-    def __init__(self, kube, stateful_set, ordinal):
-        self.name = f"{stateful_set['metadata']['name']}-{ordinal}"
-        self.host = f"{self.name}.{stateful_set['spec']['serviceName']}.{SEARCH}"
-        self.template = stateful_set["spec"]["template"]
+    def __init__(self, kube, owner, ordinal):
+        self.name = f"{owner['metadata']['name']}-{ordinal}"
+        self.host = f"{self.name}.{owner['spec'].get('serviceName', 'none')}.{SEARCH}"
+        self.template = owner["spec"]["template"]
         self.container, = self.template["spec"]["containers"]
-        self.ports = {p["name"]: p["containerPort"] for p in self.container["ports"]}
+        self.ports = {p["name"]: p["containerPort"] for p in self.container.get("ports", [])}
         self.address = next(ADDRESSES)
         self.address6 = "fd77::" + self.address
         self.link = "p" + self.address
@@ -94,6 +94,9 @@ class Pod:
         fields = {"metadata.name": self.name,
                   "metadata.labels['apps.kubernetes.io/pod-index']": str(ordinal)}
         for variable in self.container["env"]:
+            if "value" in variable:
+                self.env[variable["name"]] = variable["value"]
+                continue
             source = variable["valueFrom"]
             if "fieldRef" in source:
                 self.env[variable["name"]] = fields[source["fieldRef"]["fieldPath"]]
@@ -124,8 +127,8 @@ class Pod:
             self.mount(f"/{name}", f"/{name}", "ro")
         self.mount(kube.directory / "bin", IMAGE_ENV["PATH"], "ro")
         group = self.template["spec"]["securityContext"]["fsGroup"]
-        secrets = {v["name"]: v.get("secret") for v in self.template["spec"]["volumes"]}
-        for mount in self.container["volumeMounts"]:
+        secrets = {v["name"]: v.get("secret") for v in self.template["spec"].get("volumes", [])}
+        for mount in self.container.get("volumeMounts", []):
             if secret := secrets.get(mount["name"]):
                 directory = self.root / mount["mountPath"][1:]
                 directory.mkdir()
@@ -155,7 +158,8 @@ class Pod:
         with self.log.open("a") as log:
             self.process = subprocess.Popen(self.inside(words), env=self.env, stdout=log,
                                             stderr=log)
-        threading.Thread(target=self.watch, daemon=True).start()
+        if "readinessProbe" in self.container:
+            threading.Thread(target=self.watch, daemon=True).start()
 
     def execute(self, *words, **options):
         return run(*self.inside(words), env=self.env, timeout=300, **options)
@@ -206,19 +210,21 @@ class Kube:
         shutil.copy(BINARY, self.directory / "bin/holdfast")
         self.secrets, self.services, self.sets, self.pods = {}, {}, {}, {}
         self.values, self.notes = {}, {}
+        self.jobs = {}  # Each job has one pod, which is not restarted.
 
     def __enter__(self):
         return self
 
     def __exit__(self, kind, *_):
-        for pod in self.pods.values():
+        for pod in (self.pods | self.jobs).values():
             pod.vanish()
             if kind is not None:
                 print(f"-- {pod.name}:\n" + "".join(pod.log.read_text().splitlines(True)[-25:]))
         NAMES.clear()
 
     def helm(self, release, *sets, named=True):
-        """Installs a release, or upgrades it with --reuse-values. `named`: see start()."""
+        """Installs a release, or upgrades it with --reuse-values. `named`: see start().
+        As in a sync by Argo CD, the chart cannot look up what exists."""
         self.values[release] = [*self.values.get(release, []), *sets]
         objects, self.notes[release] = render(release, *self.values[release])
         changed = []
@@ -232,6 +238,9 @@ class Kube:
             elif each["kind"] == "StatefulSet":
                 self.sets[name] = each
                 changed.append(name)
+            elif each["kind"] == "Job" and name not in self.jobs:
+                self.jobs[name] = Pod(self, each, 0)
+                self.jobs[name].start()
         self.start([pod for name in changed for pod in self.missing(name)], named)
         for name in changed:
             for pod in [p for p in self.pods if re.fullmatch(rf"{name}-\d+", p)]:

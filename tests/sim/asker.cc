@@ -49,19 +49,22 @@ void Asker::on_writable() {
   conn_->want_write(false);
 }
 
-void Asker::pass_on_told() {
-  if (!hooks_.told) return;
+// False: the connection is to be given up.
+bool Asker::pass_on_told() {
+  if (!hooks_.told) return true;
   Reply reply;
   while (const size_t length = parse_reply(in_, &reply)) {
     in_.erase(0, length);
+    if (reply.blames_for_hold()) return false;
     hooks_.told(reply);
   }
+  return true;
 }
 
 void Asker::on_readable() {
   char buffer[4096];
   while (true) {
-    pass_on_told();
+    if (!pass_on_told()) return lost();
     const IoResult result = conn_->read(buffer, sizeof buffer);
     if (result.kind == IoResult::kWouldBlock) break;
     if (result.kind == IoResult::kClosed) return lost();
@@ -71,6 +74,7 @@ void Asker::on_readable() {
   const size_t length = parse_reply(in_, &reply);
   if (length == 0) return;
   in_.erase(0, length);
+  if (reply.blames_for_hold()) return lost();
   if (asked_.empty() || !in_.empty()) throw Violation("told what was not asked: " + reply.text);
   const Request asked = std::exchange(asked_, {});
   hooks_.answered(asked, reply);

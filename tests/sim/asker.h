@@ -42,7 +42,7 @@ class Asker final : public ConnHandler {
 
  private:
   void lost();
-  void pass_on_told();
+  bool pass_on_told();
 
   const ConnectTo connect_;
   const Hooks hooks_;

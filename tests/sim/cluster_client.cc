@@ -168,6 +168,7 @@ void ClusterClient::take_replies() {
   while (const size_t length = parse_reply(in_, &reply)) {
     in_.erase(0, length);
     if (waiting_.empty()) throw Violation("a reply to nothing: " + reply.text);
+    if (reply.blames_for_hold()) return disconnect();
     Waiting& first = waiting_.front();
     first.replies.push_back(std::move(reply));
     if (first.replies.size() < first.asked.requests.size()) continue;

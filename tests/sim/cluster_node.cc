@@ -101,7 +101,7 @@ ClusterNode::ClusterNode(SimReactor& reactor, SimNet& net, uint64_t seed, Knobs 
       knobs_(std::move(knobs)),
       hooks_(std::move(hooks)),
       marks_(marks),
-      host_(cluster_host(knobs_.options.cluster_node)),
+      host_(knobs_.host.empty() ? cluster_host(knobs_.options.cluster_node) : knobs_.host),
       disk_(std::make_unique<SimDisk>(seed ^ 0xd15c)) {}
 
 ClusterNode::~ClusterNode() = default;

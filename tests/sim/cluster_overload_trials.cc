@@ -1,5 +1,4 @@
-// The trials of ClusterWorld in which nothing is wrong but that clients ask too much (C32). See
-// cluster_trials.cc.
+// The trials of ClusterWorld in which clients ask too much (C32, I48). See cluster_trials.cc.
 #include <algorithm>
 #include <utility>
 
@@ -49,6 +48,35 @@ void ClusterWorld::try_burst() {
   settle("a burst");
   if (epochs() != before) throw Violation("C32: an epoch changes in a burst of writes");
   mark("trials: bursts");
+}
+
+// I48: one node goes from one long task to the next. The primary of a shard, or of the
+// coordinators, is killed and stays down, unless it is the slow node itself.
+void ClusterWorld::try_slow_node() {
+  constexpr int kMaxTurns = 100;
+  const ShardId shard = random_.one_in(2) ? 0 : shard_of(std::string("slow"));
+  ClusterNode& former = *primary(shard);
+  ClusterNode& slow = any();
+  const ReplicaCore& core = former.shard(shard)->replica()->core();
+  if (core.members().size() < 3 || !slow.keeps_data()) return;
+  const Epoch epoch = core.epoch();
+  const auto leads = [&](const auto& node) {
+    const ReplicaCore* copy = node->core(shard);
+    return copy != nullptr && copy->ready() && copy->epoch() > epoch;
+  };
+  note("a trial kills " + former.host() + " while " + slow.host() + " is slow");
+  former.kill();
+  if (&former == &slow) start(former);
+  reactor_.run_for(100);
+  const int64_t turn_ms = 110 + up_to(500);
+  for (int turn = 0; std::ranges::none_of(nodes_, leads); ++turn) {
+    if (turn == kMaxTurns) throw Violation("I48: no primary while " + slow.host() + " is slow");
+    keep_busy(slow, turn_ms * kNsPerMs);
+    reactor_.run_for(turn_ms + 3);
+  }
+  start(former);
+  settle("a slow node");
+  mark("trials: slow nodes");
 }
 
 // The job lies in the middle of a backlog whose pages are on the devices only. Another client works

@@ -39,6 +39,7 @@ void ClusterWorld::run_trials() {
   if (!story_.weighs) try_burst();
   try_cut_link();
   if (has_gateway && story_.weighs) try_balance();
+  try_slow_node();
   orders_.reset();
   note("the trials end");
   calm_ = false;

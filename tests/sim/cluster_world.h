@@ -64,6 +64,7 @@
 //   C32 without a fault or an order no epoch changes, however much is asked at once, and a long
 //       search does not make a node wait for its device
 //   C34 a subscriber gets every message, in order, or is closed, which no planned change causes
+//   I48 a lost primary is replaced while any one node stays slow
 //   C35 DBSIZE counts a transaction over shards wholly or not at all
 // A broken oracle throws Violation.
 #pragma once
@@ -255,6 +256,7 @@ class ClusterWorld {
 
   // --- trials of overload: cluster_overload_trials.cc ---
   void try_burst();
+  void try_slow_node();
   void try_long_search();
   std::vector<Epoch> epochs();
 

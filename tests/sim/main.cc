@@ -2,15 +2,20 @@
 // least once.
 //
 //   sim [--seeds N] [--seed S] [--first S] [--jobs N] [--once] [--until-failure] [--with WORD]...
+//       [--slips]
+// --slips runs the table of slips.h instead, in which a seed is a row.
 // A failing seed prints itself, what was broken, its timeline and the command that repeats it; put
 // it into tests/sim/seeds.txt, whose seeds run first in every campaign.
 #include <cstdio>
 #include <memory>
+#include <string_view>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/log_hook.h"
 #include "tests/sim/campaign.h"
 #include "tests/sim/cluster_world.h"
+#include "tests/sim/slips.h"
 
 namespace {
 
@@ -87,6 +92,7 @@ const std::vector<std::string> kMarks = {
     "trials: subscribers that were closed",
     "trials: moves of large values",
     "trials: shards without a majority",
+    "trials: slow nodes",
     "trials: strangers",
     "trials: stream readers",
     "trials: users",
@@ -188,6 +194,10 @@ holdfast::SeedResult run_seed(uint64_t seed) {
 int main(int argc, char** argv) {
   holdfast::set_assert_handler(broken);
   holdfast::set_log_level(holdfast::LogLevel::kOff);
+  std::vector<char*> words(argv, argv + argc);
+  if (std::erase(words, std::string_view("--slips")) > 0) {
+    return holdfast::run_slips(static_cast<int>(words.size()), words.data());
+  }
   holdfast::set_log_hook(logged);
   const auto story = [](uint64_t seed) { return holdfast::Story(seed).words(); };
   return holdfast::run_campaign(argc, argv, {"sim", "tests/sim/seeds.txt", kMarks, 300, story},

@@ -1,6 +1,7 @@
 // The faults of ProtocolWorld, and their end.
 #include <algorithm>
 
+#include "base/reactor/beacon.h"
 #include "tests/sim/protocol_world.h"
 
 namespace holdfast {
@@ -305,6 +306,40 @@ void ProtocolWorld::calm() {
   come_together();
   stall_leader();
   come_together();
+  elect_beside_slow_member();
+  come_together();
+}
+
+// One long turn, during which the member's beacon speaks for it.
+void ProtocolWorld::compute(SimReplica& slow, int64_t ns) {
+  const MemberBusy busy{slow.self(), slow.core()->may_lead_from()};
+  slow.pause_for(ns);
+  for (const int64_t end = now_ + ns; now_ < end;) {
+    run_until(std::min(end, now_ + Beacon::kPeriodMs * kMs));
+    for (const auto& other : replicas_) {
+      if (other.get() != &slow) other->step(busy);
+    }
+  }
+}
+
+// I48: the leader is gone for good, or it is the slow member and has restarted.
+void ProtocolWorld::elect_beside_slow_member() {
+  constexpr int kMaxTurns = 60;
+  if (coordinated_) return;  // ClusterWorld has the real coordinators.
+  mark("slow members");
+  SimReplica& former = *leader();
+  SimReplica& slow = any();
+  const Epoch epoch = former.core()->epoch();
+  const int64_t turn_ns = 110 * kMs + up_to(2000 * kMs);
+  quiet_ = random_.one_in(2);  // With writes, the slow member may have the longest log.
+  run_until(now_ + 100 * kMs);
+  former.crash();
+  if (&former == &slow) former.start();
+  for (int turn = 0; turn < kMaxTurns; ++turn) {
+    compute(slow, turn_ns);
+    if (ledger_.rbegin()->second.epoch > epoch) return;
+  }
+  violation("I48: no leader is elected while " + name(slow.self()) + " is slow");
 }
 
 // I39: a voter hears nothing of the leader, but all the others.

@@ -25,6 +25,7 @@
 //   I26  what a replica acknowledged in an epoch stays on its disk while it follows that epoch
 //   I35  the newest leader's voters differ from the committed ones by one at most
 //   I39  a voter that its leader cannot reach does not end the leader's epoch
+//   I48  a leader is elected while any one member stays slow
 //   live after the faults end, a write commits and all replicas come to the same log in time
 #pragma once
 
@@ -139,6 +140,8 @@ class ProtocolWorld {
   bool converged();
   void stall_leader();
   void half_connect();
+  void elect_beside_slow_member();
+  void compute(SimReplica& slow, int64_t ns);
 
   SeededRandom random_;
   int64_t now_ = 0;

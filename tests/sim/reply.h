@@ -16,6 +16,11 @@ struct Reply {
   int64_t number = 0;
   std::vector<Reply> elements;
 
+  // A gateway has given up a request that was under way when a long task began. Clients take that
+  // as they take a broken connection.
+  bool blames_for_hold() const {
+    return error() && text.find("replaced because it computed") != std::string::npos;
+  }
   bool error() const { return type == '-'; }
   // Its first word.
   std::string code() const { return text.substr(0, text.find(' ')); }

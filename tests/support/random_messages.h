@@ -130,7 +130,15 @@ class RandomMessages {
   void fill(TimeIs& b) { b = {number32(), static_cast<int64_t>(number() / 8)}; }
   void fill(SharedIs& b) { b = {number(), bytes()}; }
   void fill(RankIs& b) { b = {number(), coin()}; }
-  void fill(StoreIs& b) { b = {coin() ? StoreFormat::kAnyRelease : kNewestFormat, coin()}; }
+  void fill(StoreIs& b) {
+    b = {coin() ? StoreFormat::kAnyRelease : kNewestFormat,
+         coin(),
+         coin(),
+         coin(),
+         coin(),
+         coin() ? 0 : number()};
+  }
+  void fill(CommitIs& b) { b = {position(), static_cast<CommitIs::Kind>(random_.below(4))}; }
   void fill(Evict& b) { b = {number(), number()}; }
   void fill(TransactionStep& b) { b.step = bytes(); }
   void fill(Weights& b) {
@@ -272,7 +280,11 @@ class MessageText {
   }
   void show(const SharedIs& b) { add(b.revision, b.state); }
   void show(const RankIs& b) { add(b.rank, b.full); }
-  void show(const StoreIs& b) { add(static_cast<uint64_t>(b.format), b.parts); }
+  void show(const StoreIs& b) {
+    add(static_cast<uint64_t>(b.format), b.parts, b.has_data, b.awaits_founding, b.founds,
+        b.identity);
+  }
+  void show(const CommitIs& b) { add(b.at, static_cast<uint64_t>(b.kind)); }
   void show(const Evict& b) { add(b.keys, b.room); }
   void show(const TransactionStep& b) { add(b.step); }
   void show(const Weights& b) {

@@ -8,6 +8,13 @@ mode: group
 # Read `helm get notes RELEASE` before you lower this.
 replicas: 3
 
+# Pods whose volumes are all empty wait, in case the true volumes are missing. So a job lets a new
+# release begin, by running `holdfast found` once. Tools that use `helm template`, such as Argo CD,
+# run the job again if it was deleted, or if its image, secrets or scheduling change. That does
+# nothing unless all volumes are empty just then; to rule it out, set this to false after the first
+# sync. Also set it to false for an image of 0.1 or 0.2 whose tag does not begin with that version.
+found: true
+
 image:
   repository: holdfast  # build it with `make image` and push it to your registry
   tag: ""               # empty: the chart's appVersion; give each build its own tag

@@ -8,6 +8,7 @@
 #include <array>
 
 #include "base/net/net.h"
+#include "base/sha.h"
 #include "node/config/yaml.h"
 #include "resp/command_table.h"
 
@@ -112,6 +113,10 @@ NodeFile common_settings(const Deployment& all, const Site& site, std::string_vi
   }
   file.text += '\n';
   file.add("cluster.secret", yaml_scalar(all.secret));
+  if (!all.copies_labels) return file;
+  // The name differs between deployments, so that a machine can be set up anew for another one.
+  const std::string mark = to_hex(HmacSha256(all.secret).of({"label"})).substr(0, 8);
+  file.add("cluster.label_copy", fmt::format("{}-{}.label", file.name, mark));
   return file;
 }
 
@@ -223,6 +228,7 @@ Status Deployment::recall(const Options& options) {
   sites.insert(std::ranges::upper_bound(sites, site.number, {}, &Site::number), site);
   if (sites.back().number != site.number) return {};
   cluster = stores;
+  copies_labels = !options.cluster_label_copy.empty();
   tls = !options.tls.cert_file.empty();
   password = options.resp_password;
   http_password = options.http_password;

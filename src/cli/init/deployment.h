@@ -34,6 +34,7 @@ struct Deployment {
 
   bool cluster = false;  // otherwise a group
   bool tls = true;
+  bool copies_labels = true;  // The folders of 0.2.0 do not, and that release lacks the option.
   std::string password, http_password, secret;
   std::vector<std::string> names;         // that all certificates have, beside their machine's
   std::vector<Site> sites;                // by number

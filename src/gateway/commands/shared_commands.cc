@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include <charconv>
 #include "base/log.h"
 #include "base/text/parse_number.h"
 #include "gateway/commands/families.h"
@@ -34,6 +35,11 @@ void refuse_config(GatewaySession& session, std::string_view name, std::string_v
 
 void set_own(GatewaySession& session, CommandArgs args) {
   Gateway& gateway = session.gateway;
+  if (session.nodes.context.deployment.node_is_nobody) {
+    return session.replies.error(
+        "CLUSTERDOWN this node is empty, and takes no changes until its group or cluster has "
+        "admitted it");
+  }
   Options changed = gateway.options();
   for (size_t i = 2; i < args.size(); i += 2) {
     const OptionSpec* option = find_option(args[i]);
@@ -152,7 +158,7 @@ Async<> config_get(GatewaySession& session, ClientRequest& request) {
   const Options& options = session.gateway.shown_options();
   auto values = config_values(options, session.front.access().shared(), names);
   if (options.mode == Mode::kGateway) {
-    const Question how{.of_gateway = true, .fails_fast = true};
+    const Question how{.use = LinkUse::kNone, .fails_fast = true};
     const std::string told = co_await session.ask(std::string(request.raw), how);
     take_nodes_values(told, options, &values);
   }
@@ -173,7 +179,7 @@ Async<> config_resetstat(GatewaySession& session, ClientRequest& request) {
 // The gateway acts as itself, because a coordinator may not know the client's user.
 NodeCall& operators_call(GatewaySession& session) {
   NodeCall& call = session.delivery.take_call();
-  call.apart = true;
+  call.pace = Pace::kLong;
   call.use = LinkUse::kItself;
   return call;
 }
@@ -184,8 +190,10 @@ Async<> operate(GatewaySession& session, ClientRequest& request) {
   if (!permitted) co_return;
   const Topology& topology = session.nodes.topology;
   NodeCall& call = operators_call(session);
-  call.to_coordinator = !topology.coordinator().empty();
-  call.reads_map = request.plan->reads_map;
+  if (!topology.coordinator().empty()) {
+    const bool reads_map = request.plan->trait == Trait::kReadsMap;
+    call.addressee = reads_map ? Addressee::kAnyMap : Addressee::kCoordinator;
+  }
   session.forwarder.send(call, topology.any_slot(), request.raw, request.plan->writes);
   session.delivery.run_alone();
 }
@@ -222,12 +230,65 @@ Async<> shut_down(GatewaySession& session, ClientRequest& request) {
   stop();
 }
 
+// A gateway can be another one's seed.
+Async<> meet_gateway(GatewaySession& session, ClientRequest& request) {
+  const OwnDeployment& own = session.nodes.context.deployment;
+  const std::string text =
+      Introduction::of(session.nodes.options(), own.identity(), own.is_labelled(), request.args)
+          .encode();
+  co_return session.replies.answer([&text](ReplyWriter& reply) { reply.simple(text); });
+}
+
+// A gateway reaches no node before there is a deployment, so it cannot pass the order on.
+Async<> order_founding(GatewaySession& session, ClientRequest& request) {
+  const bool has_begun = session.nodes.options().mode == Mode::kGateway
+                             ? session.nodes.why_not_ready().empty()
+                             : !session.nodes.topology.map().shards.empty();
+  if (!has_begun) {
+    co_return session.replies.error(
+        "ERR this is a gateway's port: send SHARD FOUND to a node's own port, its resp.port");
+  }
+  const bool permitted = co_await session.permitted(request);
+  if (permitted) session.replies.answer([](ReplyWriter& reply) { reply.integer(0); });
+}
+
+// The gateway has checked a shared user's rights itself, and the nodes have told it of "default".
+bool may_accept_unasked(const GatewaySession& session) {
+  if (session.links.has_user()) return !session.links.has_nodes_user();
+  return session.nodes.options().gateway_user.empty() &&
+         (session.front.access().shared().users.contains("default") ||
+          session.nodes.context.deployment.default_may_accept());
+}
+
+Async<> accept_deployment(GatewaySession& session, ClientRequest& request) {
+  if (session.nodes.why_not_ready().empty()) {
+    const bool permitted = co_await session.permitted(request);
+    if (!permitted) co_return;
+  } else if (!may_accept_unasked(session)) {
+    co_return session.replies.error(
+        "NOPERM only the nodes know this user's rights: restart the gateway instead");
+  }
+  const auto& accept = session.gateway.hooks().accept;
+  if (!accept) {
+    co_return session.replies.error("ERR GATEWAY ACCEPT is for a gateway that runs alone");
+  }
+  const std::string_view word = request.args[2];
+  Identity identity = 0;
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), identity, 16);
+  if (error != std::errc() || end != word.data() + word.size() ||
+      !session.nodes.context.deployment.has_refused(identity)) {
+    co_return session.replies.error(
+        "ERR this gateway has refused no deployment with that identity: see holdfast status");
+  }
+  session.replies.answer([](ReplyWriter& reply) { reply.ok(); });
+  accept(identity);
+}
+
 constexpr CommandPlan kOperates = with(runs_alone(operate), &CommandPlan::needs_shape);
 
-constexpr CommandPlan looks(bool reads_map) {
-  CommandPlan plan = kOperates;
+constexpr CommandPlan looks(Trait trait) {
+  CommandPlan plan = as(trait, kOperates);
   plan.writes = false;
-  plan.reads_map = reads_map;
   return plan;
 }
 
@@ -244,12 +305,15 @@ constexpr PlanRow kSharedPlans[] = {
     {"config|rewrite", runs_alone(config_rewrite)},
     {"config|resetstat", runs_here(config_resetstat)},
     {"shutdown", runs_alone(shut_down)},
+    {"gateway|meet", with(runs_here(meet_gateway), &CommandPlan::urgent)},
+    {"gateway|accept", with(runs_alone(accept_deployment), &CommandPlan::urgent)},
+    {"shard|found", runs_alone(order_founding)},
     {"shard|info", with(runs_alone(shard_info), &CommandPlan::needs_shape)},
-    {"view|list", looks(true)},
-    {"view|get", looks(true)},
-    {"node|list", looks(true)},
-    {"coordinator|list", looks(true)},
-    {"view|watch", looks(false)},
+    {"view|list", looks(Trait::kReadsMap)},
+    {"view|get", looks(Trait::kReadsMap)},
+    {"node|list", looks(Trait::kReadsMap)},
+    {"coordinator|list", looks(Trait::kReadsMap)},
+    {"view|watch", looks(Trait::kNone)},
     {"wal|create", kOperates},
     {"wal|drop", kOperates},
     {"volume|create", kOperates},
@@ -262,7 +326,7 @@ constexpr PlanRow kSharedPlans[] = {
 std::span<const PlanRow> shared_plans() { return kSharedPlans; }
 
 CommandPlan operator_plan(const Command& command) {
-  return command.has(kNoMulti) || command.has(kWrite) ? kOperates : looks(false);
+  return command.has(kNoMulti) || command.has(kWrite) ? kOperates : looks(Trait::kNone);
 }
 
 }  // namespace holdfast

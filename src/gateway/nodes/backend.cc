@@ -22,10 +22,9 @@ const std::string& password_at_nodes(const Options& options) {
 }
 
 Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::string& address) {
-  if (context.connect_own_node) {
-    if (std::unique_ptr<Conn> own = context.connect_own_node(address)) return own;
-    // A single server has no other node, and its address may belong to another program by now.
-    if (context.is_in_single_server()) return Status::unavailable("the server is stopping");
+  // A single server has no other node, and its address may belong to another program by now.
+  if (context.connect_own_node && context.is_in_single_server()) {
+    return Status::unavailable("the server is stopping");
   }
   const Result<Address> to = Address::parse(address);
   if (!to.ok()) return to.status();
@@ -63,7 +62,11 @@ Backend::~Backend() {
 
 void Backend::connect() {
   since_ns_ = context_.reactor.clock().mono_ns();
-  Result<std::unique_ptr<Conn>> conn = connect_to(context_, address_);
+  std::unique_ptr<Conn> own =
+      context_.connect_own_node ? context_.connect_own_node(address_) : nullptr;
+  is_in_memory_ = own != nullptr;
+  Result<std::unique_ptr<Conn>> conn = is_in_memory_ ? Result<std::unique_ptr<Conn>>(std::move(own))
+                                                     : connect_to(context_, address_);
   state_ = State::kConnecting;
   greeting_sent_ = 0;
   if (!conn.ok()) {
@@ -117,7 +120,7 @@ bool Backend::may_try_other_login() const {
 
 void Backend::ask(std::string_view bytes, Done done, bool blocks) {
   NodeCall& call = *context_.calls.take();
-  call.blocks = blocks;
+  if (blocks) call.pace = Pace::kBlocks;
   call.sink = this;
   call.started_ns = context_.reactor.clock().mono_ns();
   asked_.push_back(std::move(done));
@@ -151,6 +154,13 @@ void Backend::probe() {
   if (!options_.takes_probes || !connected() || first_ != nullptr) return;
   ask(encode_command({"HELLO"}), {});
   probing_ = true;
+}
+
+void Backend::meet_again() {
+  if (!connected() || !knows_meet_ || first_ != nullptr) return;
+  ask(context_.deployment.request(nonce_), [this](std::string_view reply) {
+    if (reply.starts_with('+')) context_.deployment.meet(address_, nonce_, reply);
+  });
 }
 
 void Backend::change_protocol(int protocol) {
@@ -292,6 +302,9 @@ void Backend::write_greeting() {
     add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
   }
   if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
+  nonce_ = std::to_string(++context_.nonce);
+  greeting_ += context_.deployment.request(nonce_);
+  greetings_.insert(greetings_.begin(), Greeting::kMeet);
   if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   if (!options_.setup.empty()) greetings_.insert(greetings_.begin(), Greeting::kRequired);
   greeting_ += options_.setup;
@@ -322,7 +335,12 @@ bool Backend::take_greeting(std::string_view piece, bool done) {
   const bool failed = framer_.kind() == '-';
   if (failed && greetings_.back() == Greeting::kRequired) return take_refusal(piece, done);
   if (options_.may_be_silent) greeted_with_.append(piece);
+  if (greetings_.back() == Greeting::kMeet && kept_.size() < kMaxErrorBytes) kept_.append(piece);
   if (!done) return true;
+  if (greetings_.back() == Greeting::kMeet) {
+    knows_meet_ = !failed;
+    if (!context_.deployment.meet(address_, nonce_, std::exchange(kept_, {}))) return false;
+  }
   if (greetings_.back() == Greeting::kFeatures) has_features_ = !failed;
   greetings_.pop_back();
   if (greetings_.empty()) greeted();
@@ -349,10 +367,13 @@ void Backend::on_readable() {
     if (result.kind == IoResult::kWouldBlock) return;
     if (result.kind == IoResult::kClosed) return close("the node closed the connection");
     context_.stats.backend_input_bytes += result.bytes;
-    since_ns_ = context_.reactor.clock().mono_ns();
+    heard_ns_ = since_ns_ = context_.reactor.clock().mono_ns();
     suspected_ = false;
     probing_ = false;
-    if (!take({buffer, result.bytes}, since_ns_)) return close("what came is no answer");
+    if (!take({buffer, result.bytes}, since_ns_)) {
+      return close(state_ == State::kGreeting ? "its greeting has failed"
+                                              : "what came is no answer");
+    }
     relieve();
     if (result.bytes < BackendContext::kReadBufferBytes) return;
   }
@@ -411,7 +432,9 @@ void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
 // such a reply, and the one that the call waits for is still to come.
 bool Backend::take_unknown_prefix(NodeCall& call) {
   const std::string_view error = error_in(kept_);
-  if (call.unmarked || !error.starts_with(kUnknownPrefix) || error == kUnknownPrefix) return false;
+  if (call.runs == CallScripts::kUnmarked || !error.starts_with(kUnknownPrefix) ||
+      error == kUnknownPrefix)
+    return false;
   const std::string_view name = error.substr(kUnknownPrefix.size() + 1);  // no quote
   if (!name.starts_with("TAG") && !name.starts_with("BEFORE") && !name.starts_with("WITHIN")) {
     return false;
@@ -425,9 +448,9 @@ bool Backend::take_unknown_prefix(NodeCall& call) {
 // An error is looked at before anybody sees it. True: the call was refused, and is over here.
 bool Backend::take_error(NodeCall& call) {
   std::string_view line = error_in(kept_);
-  if (call.unmarked && !is_refusal_of_redis(line)) return false;
-  call.ran = line.starts_with(kRan);
-  if (call.ran) {  // G5
+  if (call.runs == CallScripts::kUnmarked && !is_refusal_of_redis(line)) return false;
+  if (line.starts_with(kRan)) {  // G5
+    call.error = CallError::kAfterRun;
     kept_.erase(1, kRan.size());
     return false;
   }
@@ -440,7 +463,7 @@ bool Backend::take_error(NodeCall& call) {
     refusal = classify_refusal(reason);
     if (refusal.kind != RefusalKind::kNone) line = reason;
   }
-  if (refusal.kind == RefusalKind::kNone && call.lost && refused_this_time(line)) {
+  if (refusal.kind == RefusalKind::kNone && call.lost() && refused_this_time(line)) {
     refusal.kind = RefusalKind::kLater;
   }
   if (refusal.kind == RefusalKind::kNone) return false;
@@ -467,20 +490,20 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
   if (framer_.kind() == '-') {
     kept_.append(piece);
     if (!done || take_unknown_prefix(call) || take_error(call)) return;
-    call.failed = true;
+    call.error = std::max(call.error, CallError::kPlain);
     piece = kept_;
   }
   if (unchecked) [[unlikely]] {  // A released node may have let the read see the later write.
     if (!done) return;
     piece = kept_.assign("-").append(kReadLost).append("\r\n");
-    call.failed = true;
+    call.error = std::max(call.error, CallError::kPlain);
   }
   if (!done) {
     if (call.sink != nullptr) call.sink->on_reply(call, piece, false);
     return;
   }
   pop();
-  if (call.selects >= 0 && !call.failed) options_.database = call.selects;
+  if (call.selects >= 0 && !call.failed()) options_.database = call.selects;
   call.answered_ns = now_ns;
   answered_sequence_ = std::max(answered_sequence_, call.sequence);
   if (call.sink != this)
@@ -503,9 +526,11 @@ void Backend::close(std::string_view reason) {
     write_wanted_ = false;
     return connect();
   }
+  if (first_ != nullptr && context_.on_break) context_.on_break();
   tried_.clear();
   const bool was_ready = state_ == State::kReady;
-  const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty());
+  const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty()) ||
+                    (!was_ready && !context_.deployment.refusal().empty());
   if (!told && (was_ready || !suspected_)) {
     log_info("connection to a node lost", {{"node", address_},
                                            {"reason", reason},
@@ -548,25 +573,27 @@ void Backend::fail_all(std::string_view refusal) {
   last_ = nullptr;
   unanswered_ = 0;
   const std::string answer = std::string(refusal) + "\r\n";
+  const std::string stranger(context_.deployment.refusal());
   const std::string line =
       "CLUSTERDOWN node " + address_ +
-      (refusal.empty() ? ": it cannot be reached" : ": the node refuses this gateway");
+      (refusal.empty() ? ": it cannot be reached" : ": the node refuses this gateway") +
+      (stranger.empty() ? "" : "; " + stranger);
   // What may have ended the node: scripts, if any was there.
   bool scripts = false;
   for (const NodeCall* each = call; each != nullptr && each->end <= sent;
        each = each->next_of_backend) {
-    scripts = scripts || each->runs_scripts;
+    scripts = scripts || each->runs_scripts();
   }
   while (call != nullptr) {
     NodeCall* next = call->next_of_backend;
     call->backend = nullptr;
-    if (call->end <= sent && call->runs_scripts == scripts) ++call->times_lost;
+    if (call->end <= sent && call->runs_scripts() == scripts) ++call->times_lost;
     if (call->sink == nullptr) {
       context_.calls.give_back(call);
     } else if (call->end <= sent) {
       call->sink->on_lost(*call);
-    } else if (is_answer && !call->lost) {
-      call->failed = true;
+    } else if (is_answer && !call->lost()) {
+      call->error = CallError::kPlain;
       call->sink->on_reply(*call, answer, true);
     } else {
       call->sink->on_refused(*call, {RefusalKind::kLater, 0, {}}, line);

@@ -25,6 +25,7 @@
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "gateway/nodes/node_call.h"
+#include "gateway/nodes/own_deployment.h"
 #include "gateway/nodes/wire_chunks.h"
 #include "options/options.h"
 #include "resp/protocol/reply_framer.h"
@@ -48,7 +49,7 @@ struct GatewayStats {
   Counter asked = 0;
   Counter sent_apart = 0;  // commands that a node turned away from a shared connection
   Counter given_up = 0;    // refused until their time was over
-  Counter unknown = 0;     // clients closed: nobody knows whether a write was carried out
+  Counter unknown = 0;     // writes of which nobody knows whether they were carried out
   Counter suspects = 0;    // reports of a primary that cannot be reached
   Counter backend_breaks = 0;
   Counter throttled = 0;  // times that a client was not read because a node was behind
@@ -69,6 +70,8 @@ struct BackendContext {
   Net& net;
   const Options& options;               // read at each login, because passwords change at run time
   const SharedState* shared = nullptr;  // likewise; null: there is none
+  OwnDeployment deployment{options, reactor.clock()};
+  uint64_t nonce = 0;  // of the last GATEWAY MEET; it begins at random
   NodeCallPool calls;
   GatewayStats stats;
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);
@@ -81,6 +84,7 @@ struct BackendContext {
   std::function<std::string(const std::string& address)> current_address = std::identity();
   // The node behind a backend cannot be reached, broke the connection, or does not answer.
   std::function<void(const std::string& address)> on_trouble;
+  std::function<void()> on_break;  // A connection is about to end with calls on it.
   // What is queued for a backend is little again, and these clients have waited for that.
   std::function<void(const std::vector<uint64_t>& clients)> on_relief;
   bool holdfast = false;     // Only such nodes know TAG, WITHIN and GATEWAY.
@@ -131,10 +135,12 @@ class Backend final : public ConnHandler, private ReplySink {
   // Sends a command that belongs to no client, once. `done` gets the whole reply, which is empty if
   // the command was refused or lost; it may be null.
   using Done = std::function<void(std::string_view reply)>;
-  // `blocks`: see NodeCall.
+  // `blocks`: see Pace.
   void ask(std::string_view bytes, Done done, bool blocks = false);
   // If the connection is idle, the node must now answer on it as soon as on a new one.
   void probe();
+  // Asks the node for its identity again, which it gets when its upgrade is finished.
+  void meet_again();
   // For the commands from now on.
   void change_protocol(int protocol);
   // The node's id of this connection; empty if it is not known.
@@ -161,8 +167,11 @@ class Backend final : public ConnHandler, private ReplySink {
     constexpr size_t kMostCommands = 50'000;  // Whoever comes next waits for all of them.
     return unanswered_bytes() > context_.queue_limit / part || unanswered_ > kMostCommands / part;
   }
-  bool is_blocked() const { return first_ != nullptr && first_->blocks; }
-  std::vector<uint64_t> throttled;  // the clients that wait for relief
+  bool is_blocked() const { return first_ != nullptr && first_->blocks(); }
+  NodeCall* first_call() const { return first_; }      // The others follow by next_of_backend.
+  int64_t heard_ns() const { return heard_ns_; }       // when its last bytes came
+  bool is_in_memory() const { return is_in_memory_; }  // It goes to the node of this process.
+  std::vector<uint64_t> throttled;                     // the clients that wait for relief
   // The node has said on this connection that it knows GATEWAY FOR, LISTEN and the like.
   bool has_features() const { return has_features_; }
   // The node turns away what would wait on this connection.
@@ -192,7 +201,7 @@ class Backend final : public ConnHandler, private ReplySink {
 
  private:
   enum class State : uint8_t { kClosed, kConnecting, kGreeting, kReady };
-  enum class Greeting : uint8_t { kRequired, kOptional, kFeatures };
+  enum class Greeting : uint8_t { kRequired, kOptional, kFeatures, kMeet };
   static constexpr int64_t kConnectNs = 1'000'000'000;
   static constexpr int64_t kBackoffNs = 20'000'000;
   // A machine that vanishes closes no connection, and its node may return at a new address.
@@ -233,11 +242,15 @@ class Backend final : public ConnHandler, private ReplySink {
   State state_ = State::kClosed;
   std::unique_ptr<Conn> conn_;
   int64_t since_ns_ = 0;  // of the state; in kReady: of the last bytes, or of the oldest call
+  int64_t heard_ns_ = 0;
   int64_t not_before_ns_ = 0;
   std::string greeting_;
   size_t greeting_sent_ = 0;
   std::vector<Greeting> greetings_;  // the answers that are still to come, the next one last
+  bool is_in_memory_ = false;
   bool has_features_ = false;
+  bool knows_meet_ = false;
+  std::string nonce_;                     // of this connection's GATEWAY MEET
   std::optional<uint64_t> owner_;         // that the node was last told of
   uint64_t resumed_at_ = 0;               // the position behind the last GATEWAY RESUME
   uint64_t resumed_ = 0;                  // its client

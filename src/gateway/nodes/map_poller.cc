@@ -135,7 +135,7 @@ void MapPoller::schedule(int64_t delay_ms) {
 }
 
 void MapPoller::next_node() {
-  ++at_;
+  if (++at_ >= seeds_.size()) context_.deployment.note_all_seeds_tried();
   question_ = Question::kIsHoldfast;
   leaving_ = std::move(backend_);
 }
@@ -158,6 +158,7 @@ void MapPoller::ask() {
     options.on_break = [this] { question_ = Question::kIsHoldfast; };
     backend_ = std::make_unique<Backend>(context_, known_[at_ % known_.size()], options);
   }
+  if (!context_.deployment.is_labelled()) backend_->meet_again();
   send(question_ == Question::kSlots ? about_slots() : question_);
   schedule(kEveryMs);
 }
@@ -218,6 +219,7 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
 
 void MapPoller::note(ClusterMap map, bool unsharded) {
   ++answers_;
+  context_.deployment.note_primary();
   known_ = seeds_;
   for (const NodeRecord& node : map.nodes) {
     if (std::find(known_.begin(), known_.end(), node.resp_address) == known_.end()) {

@@ -40,6 +40,15 @@ class ReplySink {
   virtual void on_lost(NodeCall& call) = 0;
 };
 
+// How long a call may take. All but the first avoid the shared connections.
+enum class Pace : uint8_t {
+  kQuick,
+  kTurnedAway,  // A node has found out that it has to wait.
+  kLong,        // That was known beforehand.
+  kBlocks,      // It may wait for others, so nothing is sent behind it.
+  kCalledOff,   // It blocks, but its client sends no more, so its node must not let it wait.
+};
+
 // A request that went to several nodes: its parts, and how their answers become one. Each part is a
 // call of its own, behind which the request waits.
 struct Fanout {
@@ -50,6 +59,7 @@ struct Fanout {
   std::function<std::string(std::span<const std::string_view> answers)> merge;
   std::vector<uint32_t> order;  // Merge::kGather: the part of each key, in the order of the keys
   CommandPlan plan;
+  Pace pace = Pace::kQuick;  // of the parts
   // The rest is for a request that every primary gets, and that may need further parts.
   std::string request;
   uint64_t generation = 0;  // of the topology, when the first parts were sent
@@ -59,7 +69,8 @@ struct Fanout {
 
 // What a connection of a session's own is for. A session has at most one of each kind to a node.
 enum class LinkUse : uint8_t {
-  kAny,  // The call needs none, unless its client has a user, a watch or tracking.
+  kAny,   // The call needs none, unless its client has a user, a watch or tracking.
+  kNone,  // It needs none even then, because it is the gateway's question and not the user's.
   kCommands,
   kLogin,   // tries a password, so it logs in as nobody
   kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
@@ -70,6 +81,25 @@ enum class LinkUse : uint8_t {
 
 // What CLIENT CACHING has said about the next command. kLost is a YES that the node is not told.
 enum class Caching : uint8_t { kUnsaid, kYes, kNo, kLost };
+
+// Lost writes were sent and not answered, so they may have been carried out.
+enum class CallAccess : uint8_t { kWrite, kLostWrite, kRead };
+// kStreamed: some of the answer has gone to the client already.
+enum class ReplyProgress : uint8_t { kAwaited, kStreamed, kDone };
+// kAfterRun: the node has marked its error with kRan.
+enum class CallError : uint8_t { kNone, kPlain, kAfterRun };
+// kUnmarked: they go to a server that marks no errors.
+enum class CallScripts : uint8_t { kNone, kMarked, kUnmarked };
+// kAnyMap: any node can answer in place of a coordinator.
+enum class Addressee : uint8_t { kNode, kCoordinator, kAnyMap };
+// kBegins is a WATCH, and kDepends an EXEC that depends on it. Such an EXEC is kSkipped if it is
+// answered here, and kAsksOutcome after Delivery::ask_outcome.
+enum class Watching : uint8_t { kNo, kBegins, kDepends, kSkipped, kAsksOutcome };
+
+// Whether a call has held a node until that was replaced (held_nodes.h). kUnlikely: it has waited
+// all that time, but should be quick, or came too late. The others say whether requests of further
+// clients may be to blame as well.
+enum class Suspicion : uint8_t { kNone, kUnlikely, kAmongOthers, kAlone };
 
 // Plain fields of a call: set back all at once.
 struct NodeCallState {
@@ -98,32 +128,33 @@ struct NodeCallState {
   Caching caching = Caching::kUnsaid;
   uint16_t attempts = 0;
   uint16_t times_lost = 0;  // connections that ended with it on them, and maybe because of it
+  uint8_t holds = 0;        // attempts that ended under suspicion
+  Suspicion suspicion = Suspicion::kNone;  // of this attempt
+  Suspicion earlier = Suspicion::kNone;    // the strongest of those before
   SlotId slot = 0;
   RefusalKind refused = RefusalKind::kNone;  // why it waits
-  bool done = false;                         // its answer is complete
-  bool read_only = false;                    // it may be sent twice
-  bool silent = false;                       // CLIENT REPLY: nobody is told
-  bool streamed = false;                     // some of its answer has gone to the client already
-  bool lost = false;         // it was sent, and its answer did not come: it may have been done
-  bool overtaken = false;    // a later command on its keys was carried out before it
-  bool apart = false;        // It may take long, so it avoids the shared connections.
-  bool turned_away = false;  // A node has found that out, so it avoids them wherever it goes.
-  bool blocks = false;       // It may wait for others, so nothing is sent behind it.
-  bool withdrawn = false;    // Its client sends no more, so its node must not let it wait.
-  bool watches = false;      // It is a WATCH.
-  bool publishes = false;    // It is a PUBLISH.
-  bool of_gateway = false;   // it is the gateway's own question, not the client's user's
-  bool watched = false;      // EXEC of a transaction that depends on what was watched
-  bool skipped = false;      // such an EXEC was answered here, and not carried out
-  bool failed = false;       // the answer is an error
-  bool fails_fast = false;   // it is not worth waiting for
-  bool runs_scripts = false;
-  bool ran = false;       // its node has marked its error with kRan
-  bool unmarked = false;  // it is a script, and goes to a server that marks no errors
-  bool to_coordinator = false;
-  bool reads_map = false;       // Any node can answer it in place of a coordinator.
+  CallAccess access = CallAccess::kWrite;
+  ReplyProgress progress = ReplyProgress::kAwaited;
+  CallError error = CallError::kNone;
+  Pace pace = Pace::kQuick;
+  CallScripts runs = CallScripts::kNone;
+  Addressee addressee = Addressee::kNode;
+  Watching watching = Watching::kNo;
+  bool silent = false;          // CLIENT REPLY: nobody is told
+  bool overtaken = false;       // a later command on its keys was carried out before it
+  bool publishes = false;       // It is a PUBLISH, or a transaction with one.
+  bool fails_fast = false;      // it is not worth waiting for
   bool prefix_unknown = false;  // its node does not know the TAG, BEFORE or WITHIN in front of it
-  bool asks_outcome = false;    // see Delivery::ask_outcome
+
+  bool read_only() const { return access == CallAccess::kRead; }
+  bool lost() const { return access == CallAccess::kLostWrite; }
+  bool streamed() const { return progress == ReplyProgress::kStreamed; }
+  bool done() const { return progress == ReplyProgress::kDone; }
+  bool failed() const { return error != CallError::kNone; }
+  bool apart() const { return pace >= Pace::kLong; }
+  bool blocks() const { return pace >= Pace::kBlocks; }
+  bool runs_scripts() const { return runs != CallScripts::kNone; }
+  bool watched() const { return watching == Watching::kDepends; }
 };
 
 struct NodeCall : NodeCallState {

@@ -20,12 +20,14 @@ void visit_pools(const GatewayNode& node, const Visit& visit) {
 
 }  // namespace
 
-Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, std::string name, Hooks hooks)
+Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, const CommandTable& commands,
+             std::string name, Hooks hooks)
     : context(reactor, net, options),
       tag_name(std::move(name)),
       hooks_(std::move(hooks)),
       poller_(context, options.gateway_seeds,
               [this](MapPoller::Learned map) { learned(std::move(map)); }),
+      held_nodes_(context, commands, hooks_.process_usage),
       ticked_ns_(clock().mono_ns()) {
   topology.unsharded = options.mode != Mode::kGateway && options.cluster_coordinators.empty();
   topology.coordinators = options.cluster_coordinators;
@@ -33,6 +35,7 @@ Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, std::string nam
   context.queue_limit = options.gateway_queue_bytes;
   context.silence_ns = std::max<int64_t>(1000, options.cluster_failure_timeout_ms) * kNsPerMs;
   context.on_trouble = [this](const std::string& address) { trouble(address); };
+  context.on_break = [this] { held_nodes_.look_at_own_node(clock().mono_ns()); };
 }
 
 void Nodes::flush() {
@@ -43,6 +46,9 @@ void Nodes::flush() {
 
 void Nodes::every_100ms() {
   const int64_t now_ns = clock().mono_ns();
+  // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
+  const bool busy_is_told = map_is_told_ && !topology.unsharded;
+  held_nodes_.look(now_ns, busy_is_told);
   // A check may close one, whose owner may make another.
   const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
   const int64_t late_ns = now_ns - std::exchange(ticked_ns_, now_ns) - kTickNs;
@@ -54,8 +60,7 @@ void Nodes::every_100ms() {
   for (const auto& [address, node] : topology.nodes()) {
     visit_pools(*node, [now_ns](LinkPool& pool) { pool.close_idle(now_ns); });
   }
-  // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
-  if (map_is_told_ && !topology.unsharded) cut_nodes_.look(now_ns);
+  if (busy_is_told) cut_nodes_.look(now_ns);
 }
 
 std::string Nodes::why_not_ready() {
@@ -149,6 +154,7 @@ void Nodes::trouble(const std::string& address) {
 }
 
 void Nodes::is_busy(const std::string& address) {
+  held_nodes_.is_busy(address);
   for (Backend* backend : context.backends) {
     if (backend->address() == address) backend->is_busy(clock().mono_ns());
   }

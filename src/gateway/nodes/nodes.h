@@ -14,6 +14,7 @@
 
 #include "gateway/nodes/backend.h"
 #include "gateway/nodes/cut_nodes.h"
+#include "gateway/nodes/held_nodes.h"
 #include "gateway/nodes/map_poller.h"
 #include "gateway/nodes/topology.h"
 #include "gateway/nodes/write_series.h"
@@ -23,6 +24,8 @@ namespace holdfast {
 // A client's id has the number of its gateway in these low bits, so no other gateway gives it out.
 inline constexpr int kGatewayBits = 20;
 
+class Delivery;
+
 class Nodes {
  public:
   struct Hooks {
@@ -31,6 +34,7 @@ class Nodes {
     std::function<void()> on_change;  // Topology::generation() has changed.
     std::function<void()> on_map;     // That change came with a whole map.
     std::function<void()> on_doubt;   // The hub may have restarted unseen.
+    std::function<ProcessUsage()> process_usage;
   };
 
   // Where a PUBLISH went. A lost fence makes a new way, so that each publisher sends another.
@@ -40,13 +44,22 @@ class Nodes {
     bool operator==(const MessageWay&) const = default;
   };
 
+  // Suspects of a hold are sent again one client at a time, see G4.
+  struct Trial {
+    const Delivery* of = nullptr;
+    int64_t began_ns = 0;
+    int64_t passed_ns = 0;  // when a client's calls were last answered
+  };
+
   // All references outlive the object. `name` is what the gateway is called in TAG.
-  Nodes(Reactor& reactor, Net& net, const Options& options, std::string name, Hooks hooks);
+  Nodes(Reactor& reactor, Net& net, const Options& options, const CommandTable& commands,
+        std::string name, Hooks hooks);
 
   BackendContext context;
   Topology topology;
   const std::string tag_name;
   WriteSeries series;
+  Trial trial;
   MessageWay published_at;           // where the last PUBLISH of any client went
   std::vector<FoundKey> found_keys;  // a buffer that one command at a time uses
 
@@ -109,6 +122,7 @@ class Nodes {
   const Hooks hooks_;
   MapPoller poller_;
   CutNodes cut_nodes_{context};
+  HeldNodes held_nodes_;
   bool map_is_told_ = false;
   uint64_t learned_revision_ = 0;
   int64_t ticked_ns_;

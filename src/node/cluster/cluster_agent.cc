@@ -114,17 +114,12 @@ ReplicaHooks ClusterAgent::replica_hooks() {
 Status ClusterAgent::start(StoreId store, const std::string& resp_address, bool takes_parts) {
   self_.store = store;
   resp_address_ = resp_address;
-  LinkIdentity identity;
-  identity.cluster = options_.cluster_id;
-  identity.self = self_;
-  identity.secret = options_.cluster_secret;
-  identity.previous_secret = options_.cluster_previous_secret;
-  if (takes_parts) identity.features = kFeatureParts;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](const Member& peer, bool up) { on_link(peer, up); };
-  peers_ = std::make_unique<PeerNet>(reactor_, system_.net, system_.random, std::move(identity),
-                                     system_.peers, std::move(hooks), system_.nonce);
+  peers_ = std::make_unique<PeerNet>(reactor_, system_.net, system_.random,
+                                     link_identity(options_, self_, takes_parts), system_.peers,
+                                     std::move(hooks), system_.nonce);
   if (options_.mode == Mode::kStorage) {
     const Status listening = peers_->listen(Address::parse(options_.cluster_listen).value());
     if (!listening.ok()) return listening;
@@ -219,6 +214,10 @@ void ClusterAgent::on_message(const Message& message) {
     if (hooks_.step) hooks_.step(from.node, *step->step);
     return;
   }
+  if (const auto* answer = std::get_if<CommitIs>(&message.body)) {
+    if (hooks_.commit_answered) hooks_.commit_answered(message.shard, *answer);
+    return;
+  }
   const auto found = shards_.find(message.shard);
   if (found == shards_.end()) return;
   if (const auto* evict = std::get_if<Evict>(&message.body)) {
@@ -256,7 +255,10 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
     log_warning("a cluster map that cannot be read", {{"why", decoded.status().message()}});
     return;
   }
-  decoded.value().identity = message.identity;
+  // A clone has its new identity only in its label.
+  decoded.value().identity =
+      kept && message.identity != 0 && identity() != 0 ? identity() : message.identity;
+  if (kept) forget_addresses_if_moved(decoded.value());
   comes_late_ = !kept && has_begun_without_single(decoded.value());
   refuses_map_ = comes_late_ || is_foreign(decoded.value());
   if (refuses_map_) return;
@@ -266,7 +268,7 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
   }
   map_ = std::move(decoded.value());
   slots_ = SlotOwners(map_);
-  peers_->set_cluster_identity(map_.identity);
+  if (identity() == 0) set_identity(map_.identity);
   look_for_coordinators();
   if (kept_ != nullptr) kept_->keep(message.revision, message.map, map_.identity);
   if (hooks_.look_at_devices && !kept) hooks_.look_at_devices(map_);
@@ -291,12 +293,37 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
   if (hooks_.map_changed) hooks_.map_changed(map_);
 }
 
+const std::string& ClusterAgent::link_address() const {
+  return options_.cluster_announce_links.empty() ? options_.cluster_listen
+                                                 : options_.cluster_announce_links;
+}
+
+// A disk that starts at another address may be a clone, whose map leads to the original cluster.
+// The processes of one server get new ports, and a new secret, at each start.
+void ClusterAgent::forget_addresses_if_moved(ClusterMap& kept) const {
+  if (options_.machine_processes > 1) return;
+  const NodeRecord* own = kept.node(self_.node);
+  if (own == nullptr || own->address == link_address() || mutant(Mutant::kMeetAnybody)) return;
+  for (NodeRecord& node : kept.nodes) node.address = node.resp_address = "";
+  kept.coordinators.clear();
+}
+
+bool ClusterAgent::has_only_copy() const {
+  return map_.shards.empty() && shards_.size() == 1 && shards_.contains(1) &&
+         is_nobodys_copy(*shards_.at(1).shard);
+}
+
+bool ClusterAgent::knows_store(const Member& store) const {
+  if (map_.shards.empty()) return false;
+  return is_coordinator(store.node) ? !refuses_map_ : map_.knows_store(store.store);
+}
+
 // Where an older version has left one of the two maps without an identity, they are of the same
 // cluster if the old one knows at least half of the members of a shard. Fewer prove nothing: older
 // coordinators make strangers members, though never a majority, since those do not answer.
 bool ClusterAgent::is_foreign(const ClusterMap& map) const {
-  if (map_.shards.empty()) return false;
-  if (map.identity != 0 && map_.identity != 0) return map.identity != map_.identity;
+  if (map.identity != 0 && identity() != 0) return map.identity != identity();
+  if (map_.shards.empty()) return !may_join(map.identity);
   const auto has_view = [](const ClusterShard& shard) {
     return !shard.record.active.members.empty();
   };
@@ -312,29 +339,27 @@ bool ClusterAgent::is_foreign(const ClusterMap& map) const {
 // A cluster that begins with a single server's data makes it the only member of shard 1, and waits
 // for its promise. Any other shard 1 has another history, which would replace that data.
 bool ClusterAgent::has_begun_without_single(const ClusterMap& map) const {
-  if (map.shards.empty() || !map_.shards.empty() || shards_.size() != 1) return false;
-  const Shard& copy = *shards_.begin()->second.shard;
-  if (copy.id() != 1 || !is_nobodys_copy(copy)) return false;
+  if (map.shards.empty() || !has_only_copy()) return false;
   const ClusterShard* first = map.shard(1);
   return first == nullptr || first->record.active.members != std::vector{self_};
 }
 
 std::vector<Problem> ClusterAgent::problems() const {
-  if (comes_late_) {
-    return {{"late-single",
-             "this node has the data of a single server, but the cluster has begun without it. "
-             "Start it as a single server again and copy its keys with holdfast import, or start "
-             "it with an empty data.dir"}};
-  }
   const auto refuses = [this](const GroupMember& coordinator) {
     const PeerLink* link = peers_->link(coordinator.node);
     return link != nullptr && link->refused_as_stranger();
   };
   if (!refuses_map_ && std::ranges::none_of(coordinators_, refuses)) return {};
+  if (has_only_copy()) {
+    return {{"late-single",
+             "this node has the data of a single server, but the cluster has begun without it. "
+             "Start it as a single server again and copy its keys with holdfast import, or start "
+             "it with an empty data.dir"}};
+  }
   return {{"stranger",
            "this node belongs to another cluster than the coordinators that it finds, so it keeps "
-           "its data and does not join them. Correct cluster.coordinators, or start it with an "
-           "empty data.dir to join their cluster"}};
+           "its data and does not join them. Check cluster.coordinators, and that this node and "
+           "the coordinators have their own disks"}};
 }
 
 bool ClusterAgent::is_member(const ClusterShard& shard) const {
@@ -450,16 +475,14 @@ void ClusterAgent::report() {
   }
   NodeReport report;
   report.revision = map_.revision;
-  if (options_.mode == Mode::kStorage) {
-    report.address = options_.cluster_announce_links.empty() ? options_.cluster_listen
-                                                             : options_.cluster_announce_links;
-  }
+  if (options_.mode == Mode::kStorage) report.address = link_address();
   report.resp_address = resp_address_;
   const int64_t now_ns = reactor_.clock().boot_ns();
   for (const auto& [id, hosted] : shards_) {
     if (report.replicas.size() == NodeReport::kMaxReplicas) break;
     const ReplicaCore& core = hosted.shard->replica()->core();
-    report.replicas.push_back({id, core.role(), core.epoch(), core.last().seq, core.committed().seq,
+    report.replicas.push_back({id, core.role(), core.epoch(), core.last().seq,
+                               hosted.shard->replica()->known_commit().seq,
                                hosted.shard->accepts_writes(), core.disk_stalled(now_ns),
                                core.hears_leader(now_ns), core.promised().voted_for != 0,
                                !core.trusted() || !core.whole()});
@@ -547,9 +570,22 @@ void ClusterAgent::ask_to_evict(Shard& shard, const Evict& evict) {
   if (link != nullptr && link->has(kFeatureEvict)) shard.replica()->send(evict, primary);
 }
 
+bool ClusterAgent::ask_for_commit(Shard& copy) {
+  const ClusterShard* shard = map_.shard(copy.id());
+  const PeerLink* link = shard == nullptr ? nullptr : peers_->link(shard->primary().node);
+  if (link == nullptr || !link->up()) return true;
+  if (!link->has(kFeature03)) return false;
+  Replica& replica = *copy.replica();
+  replica.send(CommitIs{replica.possible_commit(), CommitIs::kAsked}, shard->primary());
+  return true;
+}
+
 // --- what others ask ---
 
+// The map may still have this node at an address that is now another's. Its gateway would then take
+// that other node for its own.
 std::string ClusterAgent::client_address(NodeId node) const {
+  if (node == self_.node && !resp_address_.empty()) return resp_address_;
   const NodeRecord* known = map_.node(node);
   return known == nullptr ? std::string() : known->resp_address;
 }

@@ -49,6 +49,7 @@ class ClusterAgent final : public Peering {
     std::function<Weights()> weights = {};
     std::function<void(NodeId, std::string_view)> step = {};  // of a cross-shard transaction
     std::function<void(const Shard&, const Evict&)> evict = {};
+    std::function<void(ShardId, const CommitIs&)> commit_answered = {};
   };
 
   // Both outlive the agent.
@@ -87,13 +88,17 @@ class ClusterAgent final : public Peering {
   bool send_step(NodeId to, ShardId shard, std::string step);
   // Sends it to the shard's primary, if that is known and understands it.
   void ask_to_evict(Shard& shard, const Evict& evict);
+  // See LeftCopies::Hooks::ask_primary.
+  bool ask_for_commit(Shard& copy);
   std::string client_address(NodeId node) const override;
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;
   GroupPeer peer(NodeId node) const override;
   // The coordinators that it has found belong to another cluster.
   std::vector<Problem> problems() const;
-  PeerNet* net() override { return peers_.get(); }
+  bool is_empty() const override { return map_.shards.empty() && shards_.empty(); }
+  bool has_only_copy() const override;
+  bool knows_store(const Member& store) const override;
 
  private:
   void on_message(const Message& message);
@@ -105,6 +110,8 @@ class ClusterAgent final : public Peering {
   bool is_of_past_era(const Shard& copy) const;
   void let_go(bool kept);
   void look_at_devices();
+  const std::string& link_address() const;
+  void forget_addresses_if_moved(ClusterMap& kept) const;
   void tell_map();
   void look_for_coordinators();
   bool is_coordinator(NodeId node) const;
@@ -122,7 +129,6 @@ class ClusterAgent final : public Peering {
   const Hooks hooks_;
   Member self_;
   std::string resp_address_;
-  std::unique_ptr<PeerNet> peers_;
   struct Hosted {
     Shard* shard;
     std::unique_ptr<Moves> moves;  // null: a device's

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/belonging/label.h"
 #include "replica/replica.h"
 #include "replica/required_format.h"
 
@@ -97,13 +98,6 @@ Status Group::start(Shard& shard) {
   }
   for (const GroupMember& member : members_) look_for(member);
   if (!begins) return {};
-  // The founders would not wait for this node, and could begin a group of their own.
-  if (brings_data() && !is_founder(own.node)) {
-    return Status::invalid(
-        "cluster.node: a group can begin with the data of a single server only on one of its "
-        "first nodes; use a lower number, or raise cluster.first_nodes on all members, and start "
-        "the others empty");
-  }
   follow_ranks();
   if (brings_data()) {
     log_info("the data of a single server is served once the other members have started empty");
@@ -116,12 +110,9 @@ Status Group::start(Shard& shard) {
 
 Status Group::listen(Shard& shard, const GroupMember& own) {
   shard_ = &shard;
-  LinkIdentity identity;
-  identity.cluster = options_.cluster_id;
-  identity.self = shard.replica()->core().self();
-  identity.secret = options_.cluster_secret;
-  identity.previous_secret = options_.cluster_previous_secret;
-  if (shard.engine().info().parts) identity.features = kFeatureParts;
+  was_finished_ = shard.engine().info().allows(StoreFormat::kOf03);
+  LinkIdentity identity =
+      link_identity(options_, shard.replica()->core().self(), shard.engine().info().parts);
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](Member peer, bool up) {
@@ -130,7 +121,8 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
       shard_->disconnected(peer);
       unformed_.erase(peer.node);  // what it says next may be that it has formed one
     }
-    if (up && is_new()) say_new(peer);
+    if (up && is_empty()) say_new(peer);
+    if (up) offer();
     if (up && !brings_data()) connected(peer.node);
     if (others_.on_link) others_.on_link(peer, up);
   };
@@ -146,7 +138,10 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
   peers_ = std::move(peers);
   known_ = known_as(options_, own);
   if (others_.on_message) peers_->accept_unknown();
-  reactor_.add_turn_end(lifetime_.guard([this] { peers_->flush(); }));
+  reactor_.add_turn_end(lifetime_.guard([this] {
+    peers_->set_busy_epoch(shard_->replica()->core().may_lead_from());
+    peers_->flush();
+  }));
   if (own.host != "127.0.0.1" && options_.cluster_secret.empty()) {
     log_warning("members are believed without proof; set cluster.secret");
   }
@@ -169,6 +164,7 @@ Status Group::may_become(const Options& to, const Shard& shard) const {
 }
 
 void Group::leave() {
+  if (brings_data()) shard_->replica()->step(Found{{{peers_->self()}, {}}});
   takes_in_ = false;
   for (const NodeId node : peers_->nodes()) peers_->remove_peer(node);
 }
@@ -177,28 +173,71 @@ void Group::on_message(const Message& message) {
   const bool unformed = std::holds_alternative<Unformed>(message.body);
   // Another group's log or users would replace this store's. A rank is told only once.
   if (brings_data() && !unformed && !std::holds_alternative<RankIs>(message.body)) return;
-  const auto* shared = std::get_if<SharedIs>(&message.body);
-  if (shared != nullptr && shared->state.size() != 0 && may_be_stranger(message.from)) return;
+  if (std::holds_alternative<StoreIs>(message.body)) note_outsider(message.from.node);
   if (on_notice(message)) return;
   if (unformed) {
     unformed_[message.from.node] = {message.from.store, message.epoch == 0};
-    if (brings_data() && all_others_are_new()) begin_with_data();
+    if (brings_data()) begin_with_data();
   } else if (std::holds_alternative<Busy>(message.body)) {
-    shard_->replica()->step(MemberBusy{message.from});
+    shard_->replica()->step(MemberBusy{message.from, message.epoch});
     if (others_.on_message) others_.on_message(message);
   } else if (message.to == kCoordinatorMember) {
     if (others_.on_message) others_.on_message(message);
-  } else {
+  } else if (follows_identity_of(message.from.node)) {
     shard_->replica()->receive(message);
   }
 }
 
-// A store that is no member may have another group's users. Coordinators get theirs from storage
-// nodes.
-bool Group::may_be_stranger(const Member& store) const {
-  const Membership& members = shard_->replica()->core().membership();
-  return options_.mode != Mode::kCoordinator && !members.voters.empty() &&
-         !has_store(members.voters, store) && !has_store(members.learners, store);
+// A machine that remembers its group has nothing to do with data that has no identity. Empty
+// coordinators always form their group, and their leader decides on what the cluster begins with.
+bool Group::may_belong_with(const PeerLink& link) const {
+  if (link.cluster_identity() != 0) return may_join(link.cluster_identity());
+  return options_.mode == Mode::kCoordinator || !is_empty() || may_begin_with(0);
+}
+
+// Only a group that has made this store a member speaks to its replica, and that admits it.
+bool Group::follows_identity_of(NodeId node) {
+  const PeerLink* link = identity() != 0 ? nullptr : peers_->link(node);
+  if (link == nullptr) return true;
+  if (!may_belong_with(*link)) return false;
+  set_identity(link->cluster_identity());
+  return true;
+}
+
+// A group that an earlier release has founded gets its identity when its upgrade is finished.
+// Coordinators leave this to their map. REQUIRES: this member is the primary.
+void Group::draw_identity() {
+  if (identity() != 0 || options_.mode == Mode::kCoordinator) return;
+  if (!shard_->engine().info().allows(StoreFormat::kOf03)) return;
+  const std::vector<Member>& voters = shard_->replica()->core().members();
+  const auto has_none = [this](const Member& voter) {
+    return voter == peers_->self() ||
+           (peer(voter.node).up && peers_->link(voter.node)->cluster_identity() == 0);
+  };
+  if (!std::ranges::all_of(voters, has_none)) return;
+  // Only a store that was finished already can have lost the label that its machine remembers.
+  set_identity(expected != 0 && was_finished_ ? expected : identity_of(voters));
+}
+
+// Coordinators also hear storage nodes, which their handshakes have checked. Coordinators that are
+// all new need the users of those nodes, because VIEW RECOVER must ask for today's password.
+bool Group::knows_store(const Member& store) const {
+  const ReplicaCore& core = shard_->replica()->core();
+  if (options_.mode == Mode::kCoordinator) {
+    const Identity other = peers_->link(store.node)->cluster_identity();
+    const auto agrees = [&](NodeId node) {
+      return !peer(node).up || !are_strangers(peers_->link(node)->cluster_identity(), other);
+    };
+    return identity() != 0 || (core.leader().valid() && store.store != 0 &&
+                               (other != 0 ? may_join(other) : may_begin_with(0)) &&
+                               std::ranges::all_of(peers_->nodes(), agrees));
+  }
+  return store == core.leader() || has_store(core.membership().voters, store) ||
+         has_store(core.membership().learners, store);
+}
+
+bool Group::has_only_copy() const {
+  return shard_ == nullptr || brings_data() || !shard_->replica()->core().has_others();
 }
 
 bool Group::is_founder(NodeId node) const {
@@ -207,7 +246,8 @@ bool Group::is_founder(NodeId node) const {
   return std::cmp_less(std::ranges::count_if(members_, lower), options_.cluster_first_nodes);
 }
 
-bool Group::is_new() const {
+bool Group::is_empty() const {
+  if (shard_ == nullptr) return false;
   const ReplicaCore& core = shard_->replica()->core();
   return core.last().seq == 0 && core.membership().voters.empty() && core.trusted();
 }
@@ -226,18 +266,21 @@ bool Group::says_new(NodeId node) const {
          said->second.store == peers_->link(node)->peer().store;
 }
 
-// Only founders have to be there.
+// Only founders have to be there, but the others are looked for, because one may have data.
 bool Group::all_others_are_new() const {
   return std::ranges::all_of(members_, [this](const GroupMember& member) {
     if (member.node == peers_->self().node) return true;
-    return peers_->link(member.node)->up() ? says_new(member.node) : !is_founder(member.node);
+    const PeerLink& link = *peers_->link(member.node);
+    return link.up() ? says_new(member.node) : !is_founder(member.node) && link.was_tried();
   });
 }
 
-void Group::say_new(const Member& to) { peers_->send({0, 0, peers_->self(), to, Unformed{}}); }
+void Group::say_new(const Member& to) {
+  if (may_belong_with(*peers_->link(to.node))) peers_->send({0, 0, peers_->self(), to, Unformed{}});
+}
 
 void Group::form() {
-  if (!is_new()) return;
+  if (!is_empty()) return;
   const ReplicaCore& core = shard_->replica()->core();
   Membership members;
   for (const GroupMember& member : members_) {
@@ -250,68 +293,119 @@ void Group::form() {
     if (is_founder(member.node)) members.voters.push_back(link->peer());
     say_new(link->peer());
   }
-  if (is_founder(core.self().node) && all_others_are_new()) {
+  // Empty coordinators always form their group, for VIEW RECOVER. It is their leader that founds.
+  if (is_founder(core.self().node) && all_others_are_new() &&
+      (options_.mode == Mode::kCoordinator || begin_founding(options_))) {
     std::sort(members.voters.begin(), members.voters.end());
-    log_info("the group is formed", {{"members", members.voters.size()}});
-    // A new group has no release to go back to, unless a founder runs one. Coordinators leave this
-    // to their map.
-    const bool all_new = std::ranges::all_of(members.voters, [&](const Member& voter) {
-      return voter == core.self() || peer(voter.node).knows_newest_format;
-    });
-    if (all_new && options_.mode != Mode::kCoordinator)
-      require_format(shard_->engine(), kNewestFormat);
-    shard_->replica()->step(Found{members});
-    return;
+    return found(members);
   }
   reactor_.run_after(kFormMs, lifetime_.guard([this] { form(); }));
 }
 
-// No message says that a member has data. But a new one says Unformed ten times a second, so one
-// that is heard for seconds without that is not new.
-void Group::wait_with_data(int looks) {
-  constexpr int kSilentLooks = 30, kHurriedLooks = 300;
-  if (!brings_data()) return;
-  if (all_others_are_new()) return begin_with_data();
-  for (const GroupMember& member : members_) {
-    const PeerLink* link = peers_->link(member.node);
+// A new group has no release to go back to, unless a founder runs one. Coordinators leave the
+// format and the identity to their map.
+void Group::found(const Membership& members) {
+  log_info("the group is formed", {{"members", members.voters.size()}});
+  StoreFormat format =
+      options_.mode == Mode::kCoordinator ? StoreFormat::kAnyRelease : kNewestFormat;
+  Identity known = identity();  // A founder may have its label already.
+  for (const Member& voter : members.voters) {
+    const PeerLink* link = peers_->link(voter.node);
     if (link == nullptr) continue;
-    // Clients are waiting, and the others are probably being started just now.
+    if (!link->has(kFeature03)) format = std::min(format, StoreFormat::kOf02);
+    if (!link->has(kFeature02)) format = StoreFormat::kAnyRelease;
+    if (known == 0) known = link->cluster_identity();
+  }
+  require_format(shard_->engine(), format);
+  if (format >= StoreFormat::kOf03) set_identity(known != 0 ? known : identity_of(members.voters));
+  shard_->replica()->step(Found{members});
+}
+
+// Clients are waiting, and the others are probably being started just now.
+void Group::wait_with_data(int looks) {
+  constexpr int kHurriedLooks = 300;
+  if (!brings_data() || begin_with_data()) return;
+  for (const GroupMember& member : members_) {
     if (looks < kHurriedLooks && is_founder(member.node)) peers_->hurry(member.node);
-    int& silent = silent_looks_[member.node];
-    silent = link->hears() && !says_new(member.node) ? silent + 1 : 0;
-    if (silent < kSilentLooks) continue;
-    const std::string why =
-        "this node has the data of a single server, but node " + std::to_string(member.node) +
-        " of the group has data too. To join that group, move data.dir away and start empty; to "
-        "keep its keys, start a single server on it and copy them with holdfast import. To begin "
-        "a new group with this data, start all other members empty";
-    log_error("stopping: the group has begun without this node's data", {{"reason", why}});
-    return system_.ended(ExitCode::kConfig, why);
   }
   const int next = std::min(looks + 1, kHurriedLooks);
   reactor_.run_after(kFormMs, lifetime_.guard([this, next] { wait_with_data(next); }));
 }
 
-void Group::begin_with_data() {
+// A server whose data is its own must not serve it beside a group that has begun without it. One
+// stranger alone stops no server that is serving, because its address may be a mistake.
+bool Group::stops_among_strangers() {
+  if (!has_only_copy() || options_.mode == Mode::kCoordinator) return false;
+  std::vector<NodeId> others;
+  for (const NodeId node : peers_->nodes()) {
+    const PeerLink& link = *peers_->link(node);
+    const bool has_data = link.up() && link.store().has_data;
+    if (link.stranger() != 0 || (has_data && (brings_data() || !peer(node).may_join)))
+      others.push_back(node);
+  }
+  if (others.size() <= shard_->replica()->core().members().size()) return false;
+  const std::string why =
+      "this node has the data of a single server, but node " + std::to_string(others[0]) +
+      " of the group has data too. Check that this node has its own disk, and leave the disks of "
+      "the others as they are. To join their group, move this data.dir away and start empty; to "
+      "keep its keys, start a single server on it and copy them with holdfast import";
+  log_error("stopping: the group has begun without this node's data", {{"reason", why}});
+  system_.ended(ExitCode::kConfig, why);
+  return true;
+}
+
+// Returns false if it has to wait.
+bool Group::begin_with_data() {
+  if (!all_others_are_new() || !may_begin_with(identity())) return false;
+  note_beginning();
   shard_->replica()->step(Found{{{peers_->self()}, {}}});
   take_in_members();
   for (const NodeId node : peers_->nodes()) {
     if (peers_->link(node)->up()) connected(node);
   }
+  return true;
+}
+
+// A node that finds that the group has begun without its data stops, so the group remembers it.
+void Group::note_outsider(NodeId node) {
+  const PeerLink* link = peers_->link(node);
+  if (link == nullptr || options_.mode == Mode::kCoordinator) return;
+  if (link->stranger() != 0 || (link->up() && link->store().has_data && !peer(node).may_join)) {
+    outsiders_.insert(node);
+  } else if (link->up()) {
+    outsiders_.erase(node);
+  }
+}
+
+// Members, and nodes that are still there, show in other problems.
+std::vector<Problem> Group::problems() const {
+  std::vector<Problem> found;
+  for (const NodeId node : outsiders_) {
+    const PeerLink* link = peers_->link(node);
+    const Membership& own = shard_->replica()->core().membership();
+    if (link == nullptr || link->up() || link->stranger() != 0 || own.voters.empty()) continue;
+    if (find_member(members_, node) == nullptr || has_node(own.voters, node) ||
+        has_node(own.learners, node))
+      continue;
+    const std::string name = "node " + std::to_string(node);
+    found.push_back({"data of " + name, name + " was last seen with data that this group lacks"});
+  }
+  return found;
 }
 
 void Group::look_later() {
   reactor_.run_after(kLookMs, lifetime_.guard([this] {
+    if (stops_among_strangers()) return;
     if (others_.members) follow(others_.members());
+    for (const GroupMember& member : members_) note_outsider(member.node);
     const ReplicaCore& core = shard_->replica()->core();
     const Membership members = core.membership();
-    known_stores_.insert(members.voters.begin(), members.voters.end());
-    known_stores_.insert(members.learners.begin(), members.learners.end());
     // A voter is no longer new: if it is removed later, it must not be taken in again for that.
     std::erase_if(unformed_, [&](const auto& said) {
       return has_store(members.voters, {said.first, said.second.store});
     });
     if (core.serving()) {
+      draw_identity();
       take_in(members);
       drop_lost_learners(members);
       promote(members);
@@ -361,13 +455,24 @@ void Group::look_for(const GroupMember& member) {
   peers_->set_peer(member.node, std::move(places));
 }
 
-// With an epoch, as this member has data: no new group may begin without them.
+// The offer has an epoch, because this member has data and no new group may begin without it. It
+// goes only to stores that this one knows, since a stranger would overwrite that data. But a group
+// that has removed this member, and is still there, does not need the data, and may have a primary
+// that joined later.
 void Group::offer() {
   const ReplicaCore& core = shard_->replica()->core();
   if (core.alone() || core.hears_leader(reactor_.clock().boot_ns())) return;
-  for (const Member& member : core.membership().voters) {
-    const PeerLink* link = peers_->link(member.node);
-    if (link == nullptr || !link->up() || link->peer() != member) continue;
+  const Membership& last = core.membership();
+  const auto is_there = [this](const Member& voter) { return peer(voter.node).member == voter; };
+  const bool is_spare = !has_store(last.voters, core.self()) &&
+                        !has_store(last.learners, core.self()) &&
+                        std::ranges::any_of(last.voters, is_there);
+  for (const NodeId node : peers_->nodes()) {
+    const Member member = peer(node).member;
+    const bool is_listed = member.valid() && find_member(members(), node) != nullptr;
+    if (!has_store(last.voters, member) && !has_store(last.learners, member) &&
+        !(is_spare && is_listed))
+      continue;
     peers_->send({0, std::max<Epoch>(core.epoch(), 1), core.self(), member, Unformed{}});
   }
 }
@@ -461,7 +566,10 @@ ClusterMap Group::map() const {
 GroupPeer Group::peer(NodeId node) const {
   if (peers_ == nullptr) return {};
   GroupPeer found = group_peer(*peers_, node);
-  found.may_join = unformed_.contains(node) || known_stores_.contains(found.member);
+  const bool is_ours =
+      found.up && identity() != 0 && peers_->link(node)->cluster_identity() == identity();
+  found.may_join =
+      is_ours || unformed_.contains(node) || shard_->replica()->core().was_member(found.member);
   return found;
 }
 
@@ -473,8 +581,10 @@ GroupPeer group_peer(const PeerNet& peers, NodeId node) {
   peer.up = link->up();
   if (peer.up) peer.member = link->peer();
   peer.knows_feeds = link->has(kFeatureFeeds);
-  peer.knows_newest_format = link->has(kFeature02);
-  peer.has_newest_format = peer.up && link->store().format >= kNewestFormat;
+  peer.knows_newest_format = link->has(kFeature03);
+  peer.is_stranger = link->stranger() != 0;
+  peer.has_newest_format =
+      peer.up && link->store().format >= kNewestFormat && link->cluster_identity() != 0;
   peer.bytes_in = stats.bytes_in;
   peer.bytes_out = stats.bytes_out;
   peer.messages_in = stats.messages_in;

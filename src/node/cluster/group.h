@@ -1,10 +1,11 @@
 // Group: a node's part in a group of replicas: the network between the members, and how a new group
 // comes to know its members.
 //
-// A store draws its identity when it is made, so no configuration can name it. Members of a new
+// A store draws its number when it is made, so no configuration can name it. Members of a new
 // group tell each other that they know of none (Unformed). A node that has heard so from all
-// founders writes the group's first entry, which is the same on each. The founders are all
-// configured members, or the lowest cluster.first_nodes of them; the rest join when they start.
+// founders writes the group's first entry, which is the same on each, if Peering::may_found(). The
+// founders are all configured members, or the lowest cluster.first_nodes of them; the rest join
+// when they start.
 //
 // A member whose disk was replaced says Unformed too. The primary makes the new store a learner,
 // removes the old store once the new one has nearly all of the log, and then gives the new one a
@@ -29,6 +30,7 @@
 #include <string>
 
 #include "base/lifetime.h"
+#include "base/problem.h"
 #include "node/cluster/peering.h"
 #include "node/node_system.h"
 #include "options/options.h"
@@ -71,20 +73,27 @@ class Group final : public Peering {
   GroupPeer peer(NodeId node) const override;
   // Who serves, as the map of a cluster with one shard, for a gateway. Without a revision.
   ClusterMap map() const;
-  PeerNet* net() override { return peers_.get(); }
+  std::vector<Problem> problems() const;
   bool brings_data() const override;
+  bool is_empty() const override;
+  bool has_only_copy() const override;
+  bool knows_store(const Member& store) const override;
 
  private:
   Status listen(Shard& shard, const GroupMember& own);
   void on_message(const Message& message);
-  bool may_be_stranger(const Member& store) const;
-  bool is_new() const;
+  bool may_belong_with(const PeerLink& link) const;
+  bool follows_identity_of(NodeId node);
+  void note_outsider(NodeId node);
+  void draw_identity();
+  bool stops_among_strangers();
+  void found(const Membership& members);
   bool says_new(NodeId node) const;
   bool all_others_are_new() const;
   void say_new(const Member& to);
   void form();
   void wait_with_data(int looks);
-  void begin_with_data();
+  bool begin_with_data();
   void look_later();
   void offer();
   void follow_ranks();
@@ -104,15 +113,14 @@ class Group final : public Peering {
   std::vector<GroupMember> decided_;         // if there are any, they count
   Others others_;
   Shard* shard_ = nullptr;
-  std::unique_ptr<PeerNet> peers_;
   struct Unbound {
     StoreId store = 0;
     bool is_new = false;  // that store: only such members form a group
   };
   std::map<NodeId, Unbound> unformed_;  // who said so
   bool takes_in_ = false;               // who is unformed
-  std::map<NodeId, int> silent_looks_;  // for how long each was heard, but did not say so
-  std::set<Member> known_stores_;       // that have been members while this process ran
+  std::set<NodeId> outsiders_;          // These were last seen with data of their own.
+  bool was_finished_ = false;           // The store had the format with labels when it started.
   // As the others know this member since it listens for them, whatever the options say later.
   struct Known {
     uint64_t cluster = 0;

@@ -33,8 +33,10 @@ Result<std::vector<RecoveredShard>> GroupRole::open(Engine& engine) {
   if (!found.ok()) return found;
   for (const RecoveredShard& shard : found.value()) {
     // A single server's store may have tried in vain to join a cluster, and then has an empty map.
-    const bool of_cluster = !coordinates() && has_kept_map() &&
-                            !(is_of_single(shard.hard_state, engine) && is_kept_map_empty());
+    const bool of_cluster =
+        coordinates()
+            ? kept_map().knows_store(engine.identity())
+            : has_kept_map() && !(is_of_single(shard.hard_state, engine) && is_kept_map_empty());
     if (!is_used(shard) || (shard.shard == 0 && !of_cluster)) continue;
     return wrong_store(
         "a storage node's; start it with mode: storage and its cluster's coordinators");
@@ -99,7 +101,13 @@ void GroupRole::make_coordinator(Server& server) {
   cluster.ranks = &group_.ranks;
   cluster.balance = &options_.balance;
   cluster.self = options_.cluster_node;
-  cluster.new_identity = system_.random.next() | 1;
+  cluster.new_identity = group_.identity() != 0 ? group_.identity() : system_.random.next() | 1;
+  cluster.founds = [this] { return group_.begin_founding(options_); };
+  cluster.begins_with = [this](Identity data) {
+    if (!group_.may_begin_with(data)) return false;
+    group_.note_beginning();
+    return true;
+  };
   cluster.suspect_ns = options_.cluster_failure_timeout_ms * ClusterCore::Options::kMs;
   coordinator_ =
       std::make_unique<Coordinator>(system_.reactor, only_shard(), *group_.net(), cluster);
@@ -133,9 +141,7 @@ Status GroupRole::change_group(const Options& to) {
     Status fits = check_role(to);
     if (fits.ok()) fits = group_.may_become(to, only_shard());
     if (!fits.ok()) return fits;
-  } else if (group_.brings_data()) {
-    return Status::invalid("this node waits for its group: restart it as a single server");
-  } else if (!was_single && only_shard().replica()->core().has_others()) {
+  } else if (!was_single && !group_.brings_data() && only_shard().replica()->core().has_others()) {
     return Status::invalid(
         "other members have copies: SHARD REMOVEMEMBER takes them out of the group first");
   }

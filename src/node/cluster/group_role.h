@@ -32,6 +32,7 @@ class GroupRole final : public NodeRole {
   Status join(Server& server) override;
 
   const Coordinator* coordinator() const override { return coordinator_.get(); }
+  std::vector<Problem> problems() const override { return group_.problems(); }
 
  private:
   bool coordinates() const { return options_.mode == Mode::kCoordinator; }

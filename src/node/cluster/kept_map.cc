@@ -70,6 +70,16 @@ Result<std::unique_ptr<KeptMap>> KeptMap::open(Reactor& reactor, Disk& disk,
   return made;
 }
 
+ClusterMap KeptMap::peek(Reactor& reactor, Disk& disk, const std::string& directory,
+                         uint64_t cluster) {
+  auto file = disk.open(directory + "/" + std::string(kFileName), {.direct = true});
+  if (!file.ok()) return {};
+  KeptMap kept(reactor, cluster, std::move(file.value()));
+  if (!kept.read().ok()) return {};
+  Result<ClusterMap> map = decode_cluster_map(kept.found_);
+  return map.ok() ? std::move(map.value()) : ClusterMap();
+}
+
 // What is not whole was being written when the node ended.
 Status KeptMap::read() {
   const Result<uint64_t> size = file_->size();

@@ -17,6 +17,7 @@
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "base/types.h"
+#include "replica/cluster_map.h"
 
 namespace holdfast {
 
@@ -32,6 +33,9 @@ class KeptMap {
   // `reactor` outlives it.
   static Result<std::unique_ptr<KeptMap>> open(Reactor& reactor, Disk& disk,
                                                const std::string& directory, uint64_t cluster);
+  // Returns the map that open() would find, or an empty one. It writes nothing.
+  static ClusterMap peek(Reactor& reactor, Disk& disk, const std::string& directory,
+                         uint64_t cluster);
 
   // As it was at open(), encoded; empty: none.
   const std::string& found() const { return found_; }

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "replica/replica.h"
+#include "replica/snapshots/snapshots.h"
 
 namespace holdfast {
 
@@ -22,15 +23,31 @@ void LeftCopies::fence(Shard& shard, Epoch epoch, uint64_t revision, bool may_be
     reactor_.run_after(kPollMs, lifetime_.guard(again));
     return;
   }
-  if (!may_be_last) return leave(shard, epoch, revision);
   // LeftOut would drop the end of the log, so the copy is only fenced until it is set aside.
   const Member self = shard.replica()->core().self();
   shard.replica()->receive({shard.id(), 0, kCoordinatorMember, self, Stale{epoch}});
-  set_aside(shard, epoch, revision);
+  if (may_be_last) return set_aside(shard, epoch, revision);
+  constexpr int kTries = 5000 / kPollMs;
+  answers_.erase(shard.id());
+  ask(shard, epoch, revision, kTries);
 }
 
-void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision) {
-  const auto again = [this, &shard, epoch, revision] { set_aside(shard, epoch, revision); };
+// A copy that is receiving a snapshot has given up its data already.
+void LeftCopies::ask(Shard& shard, Epoch epoch, uint64_t revision, int tries_left) {
+  const LogPosition commit = shard.replica()->possible_commit();
+  const CommitIs& answer = answers_[shard.id()];
+  if (answer.kind == CommitIs::kLost)
+    return set_aside(shard, epoch, revision, SetAside::kLostWrites);
+  if (answer.at == commit || shard.snapshots()->installing() || !hooks_.ask_primary(shard)) {
+    return leave(shard, epoch, revision);
+  }
+  if (tries_left == 0) return set_aside(shard, epoch, revision);
+  const auto again = [=, this, &shard] { ask(shard, epoch, revision, tries_left - 1); };
+  reactor_.run_after(kPollMs, lifetime_.guard(again));
+}
+
+void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision, std::string_view kind) {
+  const auto again = [=, this, &shard] { set_aside(shard, epoch, revision, kind); };
   if (!shard.replica()->core().log_idle() || shard.applies()) {
     reactor_.run_after(kPollMs, lifetime_.guard(again));
     return;
@@ -40,7 +57,7 @@ void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision) {
     if (!status.ok()) return again();
     leave(shard, epoch, revision);
   };
-  jobs_[shard.id()] = set_aside_.begin(shard, "shard-" + std::to_string(shard.id()), done);
+  jobs_[shard.id()] = set_aside_.begin(shard, std::string(kind) + std::to_string(shard.id()), done);
 }
 
 void LeftCopies::leave(Shard& shard, Epoch epoch, uint64_t revision) {

@@ -4,7 +4,8 @@
 // that says so is kept there: a node that started with an older one would be a member again, and
 // would have forgotten what it promised.
 //
-// A copy that may hold data which no other has is set aside before any of that.
+// A copy that may hold data which no other has is set aside before any of that. The shard's primary
+// is asked whether it has the copy's newest commit, and silence counts as a no.
 //
 // The shards themselves stay, empty, since clients may refer to them.
 //
@@ -20,6 +21,7 @@
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
+#include "replica/consensus/message.h"
 #include "replica/set_aside.h"
 #include "replica/shard.h"
 #include "store/keyspace.h"
@@ -40,6 +42,8 @@ class LeftCopies {
     std::function<void()> forgotten;                 // one of them, by the device
     // The node may have no other copy, through which it would learn of this.
     std::function<void(const Status&)> write_failed;
+    // Sends that question, if it can. False: the primary's release does not know it.
+    std::function<bool(Shard&)> ask_primary;
   };
 
   // Both references outlive it.
@@ -49,6 +53,7 @@ class LeftCopies {
   // Fences the copy, which is to promise `epoch` before it goes. `revision`: of the map that says
   // so. `may_be_last`: it is set aside first.
   void take(HostedShard copy, Epoch epoch, uint64_t revision, bool may_be_last);
+  void answered(ShardId shard, const CommitIs& answer) { answers_[shard] = answer; }
   // The device has something of it still, so this node cannot have another copy yet.
   bool on_device(ShardId shard) const { return on_device_.contains(shard); }
 
@@ -56,7 +61,8 @@ class LeftCopies {
   static constexpr int64_t kPollMs = 20;
 
   void fence(Shard& shard, Epoch epoch, uint64_t revision, bool may_be_last);
-  void set_aside(Shard& shard, Epoch epoch, uint64_t revision);
+  void ask(Shard& shard, Epoch epoch, uint64_t revision, int tries_left);
+  void set_aside(Shard& shard, Epoch epoch, uint64_t revision, std::string_view kind = "shard-");
   void leave(Shard& shard, Epoch epoch, uint64_t revision);
   void free(Shard& shard, uint64_t revision);
   void forget(Shard& shard, uint64_t revision);
@@ -67,6 +73,7 @@ class LeftCopies {
   std::vector<HostedShard> left_;
   std::set<ShardId> on_device_;
   std::map<ShardId, std::shared_ptr<SetAside::Job>> jobs_;
+  std::map<ShardId, CommitIs> answers_;
   Lifetime lifetime_;
 };
 

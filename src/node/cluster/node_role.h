@@ -50,6 +50,8 @@ class NodeRole {
     return options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
   }
   virtual Peering& peering() = 0;
+  // See OwnDeployment::is_unproven.
+  virtual bool is_unproven(const std::string& /*address*/) const { return false; }
   // The node's own gateway knows it by this address, even after CONFIG SET has changed its port.
   virtual std::string address_at_gateway() {
     return peering().client_address(options_.cluster_node);
@@ -99,6 +101,9 @@ class NodeRole {
     return options_.data_dir + "/" + std::string(KeptMap::kFileName);
   }
   bool has_kept_map() const { return system_.disk.exists(kept_map_path()); }
+  ClusterMap kept_map() const {
+    return KeptMap::peek(system_.reactor, system_.disk, options_.data_dir, options_.cluster_id);
+  }
   bool is_kept_map_empty() const {
     const auto file = system_.disk.open(kept_map_path(), {});
     const Result<uint64_t> size = file.ok() ? file.value()->size() : file.status();

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "coord/store_owner.h"
 #include "engine/renamed_engine.h"
 #include "gateway/gateway.h"
 #include "server/cross_shard/cross_shard.h"
@@ -73,6 +74,7 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   hooks.step = [this](NodeId from, std::string_view step) {
     server_->cross_shard()->receive(from, step);
   };
+  hooks.commit_answered = std::bind_front(&LeftCopies::answered, &left_copies_);
   hooks.evict = [this](const Shard& shard, const Evict& evict) {
     server_->memory().asked_to_evict(shard, evict);
   };
@@ -80,9 +82,17 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   return hooks;
 }
 
+// The map of a clone has the original's addresses, until each of its own nodes has reported.
+bool StorageRole::is_unproven(const std::string& address) const {
+  return std::ranges::any_of(agent_.map().nodes, [&](const NodeRecord& node) {
+    return node.resp_address == address && !agent_.peer(node.id).up;
+  });
+}
+
 LeftCopies::Hooks StorageRole::left_hooks() {
   LeftCopies::Hooks hooks;
   hooks.is_kept = [this](uint64_t revision) { return agent_.has_kept(revision); };
+  hooks.ask_primary = [this](Shard& copy) { return agent_.ask_for_commit(copy); };
   hooks.forgotten = [this] {
     if (!hooks_.stopping()) agent_.host_missing();
   };
@@ -122,6 +132,13 @@ Result<std::vector<RecoveredShard>> StorageRole::open(Engine& engine) {
   engine_ = &engine;
   Result<std::vector<RecoveredShard>> found = open_store(engine, 1, true);
   if (!found.ok()) return found;
+  // Under another number the node would be a member of no shard, and would delete all its copies.
+  const NodeId owner = other_owner(kept_map(), {options_.cluster_node, engine.identity()});
+  if (owner != 0) {
+    return wrong_store(
+        "that of node " + std::to_string(owner) + " of its cluster; cluster.node says " +
+        std::to_string(options_.cluster_node) + ". Correct data.dir or cluster.node");
+  }
   for (RecoveredShard& shard : found.value()) {
     if (shard.shard != 0 || !is_used(shard)) continue;
     if (!is_of_single(shard.hard_state, engine) && !has_kept_map()) {
@@ -160,6 +177,7 @@ Status StorageRole::join(Server& server) {
   std::string announced = options_.cluster_announce;
   if (announced.empty() && !addresses.empty()) announced = addresses[0].to_string();
   Status started = agent_.start(engine_->identity(), announced, engine_->info().parts);
+  has_joined_ = true;
   if (started.ok() && system_.joined) system_.joined();
   return started;
 }
@@ -187,8 +205,16 @@ void StorageRole::host(const ClusterShard& shard) {
   const auto ask_again = [this] {
     if (!hooks_.stopping()) agent_.host_missing();
   };
-  const Status hosted =
-      shard.is_device() ? devices_.host(shard, ask_again) : host(recovered_shard({}, shard.id));
+  // A member that starts without its copy may have acknowledged entries. If it testified to an
+  // empty log, it could outvote a member that has them.
+  const View& view = shard.record.active;
+  RecoveredShard empty = recovered_shard({}, shard.id);
+  if (!has_joined_ && view.epoch != 0 && view.has(agent_.self()) && !shard.is_device()) {
+    log_warning("a copy is missing from the store, and does not count until a primary has sent it",
+                {{"shard", uint64_t{shard.id}}});
+    empty.hard_state.distrusted = true;
+  }
+  const Status hosted = shard.is_device() ? devices_.host(shard, ask_again) : host(empty);
   // There is no room, or the files of a copy that this node had before are still being removed.
   const bool later = hosted.code() == Code::kNoSpace || hosted.code() == Code::kUnavailable;
   if (shard.is_device() && later) {

@@ -1,20 +1,16 @@
 // What is told of a cluster by `holdfast status` and the dashboard: its nodes and shards, as a
 // coordinator or a storage node knows them, and what is wrong.
-//
-// `holdfast status` asks by commands that older versions know, too, and leaves out what these do
-// not tell (known_status.h does).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/problem.h"
-#include "base/status.h"
 #include "node/dashboard/figures_exchange.h"
-#include "resp/protocol/resp_client.h"
 #include "server/cluster_admin.h"
 
 namespace holdfast {
@@ -24,8 +20,6 @@ struct NodeRelease {
   std::string who;  // such as "node 2"
   std::string version, revision, engine;
   uint32_t format = 0;  // 0: not told, as by releases before 0.2.0
-
-  static NodeRelease from_info(std::string who, std::string_view info);
 };
 
 struct ClusterStatus {
@@ -76,27 +70,11 @@ struct ClusterStatus {
 };
 
 // Adds the problem, unless its text is there already.
-void add_problem(std::vector<Problem>* problems, Problem problem);
+inline void add_problem(std::vector<Problem>* problems, Problem problem) {
+  if (std::ranges::count(*problems, problem.text, &Problem::text) == 0)
+    problems->push_back(std::move(problem));
+}
 
-// Goes to the leading coordinator if this server is not it: no other knows how the copies are.
-// kNotFound: the server is of no cluster with coordinators. Another error: nobody can tell.
-Result<ClusterStatus> ask_cluster(RespClient& server);
-// The entry for `node` in an answer to SHARD INFO, or null if the node is not a member.
-const RespValue* listed_member(const RespValue& shard_info, int64_t node);
-// The nodes that the server names in CLUSTER SLOTS, each once. There are none if it does not tell.
-enum class SlotNodes : uint8_t { kPrimaries, kAll };
-std::vector<Address> nodes_of_slots(RespClient& server, SlotNodes which);
-// Adds what the members of a group without coordinators say of themselves.
-void ask_group(RespClient& server, std::vector<Problem>* problems, std::vector<std::string>* notes,
-               std::vector<NodeRelease>* releases);
-
-// What the leading coordinator has to say about uneven shards and hot slots.
-std::vector<std::string> balance_notes(RespClient& coordinator);
-// To the coordinator that leads the cluster of that server.
-Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server);
-
-std::string format_cluster(const ClusterStatus& cluster, bool colours);
-std::string format_problems(const std::vector<Problem>& problems, bool colours);
 std::string cluster_json(const ClusterStatus& cluster);
 
 }  // namespace holdfast

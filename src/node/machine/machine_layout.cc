@@ -8,6 +8,8 @@
 
 #include "base/log.h"
 #include "base/text/parse_number.h"
+#include "node/belonging/kept_commits.h"
+#include "node/belonging/label.h"
 #include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
@@ -39,7 +41,8 @@ Status move_stores(Disk& disk, const std::filesystem::path& from, const std::fil
   if (!names.ok()) return names.status();
   Status status = disk.make_directory(to);
   for (const std::string& name : names.value()) {
-    if (status.ok() && (processes_of_entry(name) != 0 || name == SharedKeeper::kFileName)) {
+    if (status.ok() && (processes_of_entry(name) != 0 || name == SharedKeeper::kFileName ||
+                        name == Label::kFileName || name == KeptCommits::kFileName)) {
       status = move_durably(disk, from / name, to / name);
     }
   }

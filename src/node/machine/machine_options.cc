@@ -113,6 +113,7 @@ Options options_of_any_process(Options options) {
   options.cluster_announce = options.cluster_announce_links = "";
   options.cluster_secret = random_secret();
   options.cluster_previous_secret.clear();
+  options.cluster_founding = Founding::kAuto;
   options.tls.port = 0;  // resp.port takes TLS as well
   options.tls.links = Demand::kNo;
   options.resp_unix_socket.clear();
@@ -166,6 +167,9 @@ Status check_machine(const Options& options) {
   }
   if (options.engine_accept_uncertain_tail) {
     return not_with_processes("engine.accept_uncertain_tail", "it is not supported; remove it");
+  }
+  if (!options.cluster_label_copy.empty()) {
+    return not_with_processes("cluster.label_copy", "it is not supported; remove it");
   }
   if (options.gateway_port != 0) {
     return not_with_processes("gateway.port", "resp.port is the gateway's port; remove this one");

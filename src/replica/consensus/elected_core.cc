@@ -104,6 +104,10 @@ void ElectedCore::read_configs(Seq from) {
 }
 
 void ElectedCore::adopt() {
+  for (const Config& config : configs_) {
+    named_.insert(config.members.voters.begin(), config.members.voters.end());
+    named_.insert(config.members.learners.begin(), config.members.learners.end());
+  }
   const Membership& members =
       mutant(Mutant::kMembersAtCommit) ? membership_at(committed().seq) : membership();
   set_members(members.voters, members.learners, majority(members.voters.size()));
@@ -238,7 +242,17 @@ void ElectedCore::wait_for_leader() {
   deadline_ns_ = now() + options().silent_ns + static_cast<int64_t>(random().below(spread));
 }
 
+// A voter that computes needs two of its turns for a vote, and a new election would void that vote.
+// So the candidate and its voters give it twice as long with each election that has failed.
+bool ElectedCore::awaits_busy_voter() const {
+  constexpr int kMaxDoublings = 7;
+  const int64_t patience_ns = options().silent_ns << std::min(elections_, kMaxDoublings);
+  return elections_ > 0 && now() - busy_heard_ns() < options().silent_ns &&
+         now() < deadline_ns_ + patience_ns;
+}
+
 void ElectedCore::policy_tick() {
+  if (hears_leader()) elections_ = 0;
   if (handing_over() == nullptr && transfer_sent_) {
     // Who was told to lead does not, and this epoch has no lease any more: the next one has.
     const bool able = may_campaign() && trusted() && !disk_stalled(now());
@@ -260,6 +274,7 @@ void ElectedCore::policy_tick() {
   // A member that stands back gives the others time for two elections over a slow link.
   const int64_t later_ns = stands_back() ? 3 * options().silent_ns + kStandBackNs : 0;
   if (now() < deadline_ns_ + later_ns || !may_campaign() || !trusted()) return;
+  if (awaits_busy_voter()) return;
   // The lease that it granted binds its own vote too; nor could it vote with a disk that is stuck.
   if (lease_left_ns() > 0 || !promise_durable() || disk_stalled(now())) return;
   wait_for_leader();
@@ -286,6 +301,7 @@ void ElectedCore::begin_election(bool transfer) {
 }
 
 void ElectedCore::policy_promised() {
+  if (promised().voted_for != 0) ++elections_;
   if (first_change_) act(ChangeAgain{*std::exchange(first_change_, {})});
   if (role() != Role::kCandidate || promised().voted_for != self().store) return;
   votes_.insert(self());

@@ -35,6 +35,7 @@ class ElectedCore final : public ReplicaCore {
 
   const Membership& membership() const override { return configs_.back().members; }
   const Membership& membership_at(Seq seq) const override;
+  bool was_member(const Member& member) const override { return named_.contains(member); }
   Status may_change(const Membership& to) const override;
 
  private:
@@ -55,6 +56,7 @@ class ElectedCore final : public ReplicaCore {
   void policy_found(const Membership& members) override;
   void policy_change(const Membership& to) override;
   void policy_not_whole() override;
+  void policy_slept(int64_t ns) override { deadline_ns_ += ns; }
 
   void vote_request(const Message& message, const VoteRequest& request);
   void vote(const Message& message, const Vote& vote);
@@ -67,9 +69,12 @@ class ElectedCore final : public ReplicaCore {
   bool hears_leader() const;
   bool is_voter() const { return has(self()); }
   bool may_campaign() const;
+  bool awaits_busy_voter() const;
 
   std::vector<Config> configs_;  // the one of the base, then those behind it, in order
+  std::set<Member> named_;       // by any of them, even those that were released
   int64_t deadline_ns_ = 0;      // of the election timer
+  int elections_ = 0;            // in which it has voted since it last knew of a leader
   bool pre_ = false;
   bool transfer_ = false;
   std::set<Member> votes_;

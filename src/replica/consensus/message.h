@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/store_format.h"
 #include "base/types.h"
 #include "replica/consensus/published.h"
@@ -374,6 +375,21 @@ struct Evict {
 struct StoreIs {
   StoreFormat format = StoreFormat::kAnyRelease;
   bool parts = false;  // The store takes values in parts, which it may not have at the handshake.
+  // The rest is sent only with kFeature03.
+  bool has_data = false;
+  bool awaits_founding = false;  // The node begins no deployment without an order.
+  bool founds = false;           // It has that order.
+  Identity identity = 0;         // It may have come since the handshake.
+  bool operator==(const StoreIs&) const = default;
+};
+
+// This entry of the sender's log is committed (node/belonging/commit_guard.h).
+struct CommitIs {
+  // A copy that has been left out asks the primary whether its log has that entry too.
+  // With kBegan, the entry is the second of its epoch.
+  enum Kind : uint8_t { kTold, kAsked, kThere, kLost, kBegan };
+  LogPosition at;
+  Kind kind = kTold;
 };
 
 using MessageBody =
@@ -382,7 +398,7 @@ using MessageBody =
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
                  Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep, Evict,
-                 StoreIs>;
+                 StoreIs, CommitIs>;
 
 struct Message {
   ShardId shard = 0;

@@ -105,7 +105,9 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
     void operator()(const LogRead& read) const { core.take(read); }
     // Only its silence counts anew: no lease is longer for this, and nothing is committed by it.
     void operator()(const MemberBusy& busy) const {
-      if (core.leader_ == busy.member) core.leader_heard_ns_ = core.now_;
+      const bool may_lead = busy.may_lead_from <= core.epoch() || mutant(Mutant::kBusyIsLeader);
+      if (core.leader_ == busy.member && may_lead) core.leader_heard_ns_ = core.now_;
+      if (core.has(busy.member)) core.busy_heard_ns_ = core.now_;
       const auto peer = core.peers_.find(busy.member);
       if (peer != core.peers_.end()) peer->second.heard_ns = core.now_;
     }
@@ -125,10 +127,16 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
   answer_reads();
 }
 
-// Nothing can be heard, nor seen to be written, by who does not run: that time tells nothing of the
-// other members nor of the device. Leases run on.
+// A replica that does not run hears nothing and sees no write complete, so that time tells little
+// about the other members or the device. Leases run on.
 void ReplicaCore::slept(int64_t ns) {
-  leader_heard_ns_ += ns;
+  // An election may need this replica, so it misses its leader after a few sleeps, however long
+  // the timeout is.
+  constexpr int64_t kSleepsPerTimeout = 5;
+  const int64_t excused_ns = std::max<int64_t>(0, ns - options_.silent_ns / kSleepsPerTimeout);
+  leader_heard_ns_ += excused_ns;
+  policy_slept(excused_ns);
+  ns -= kCountedOfSleepNs;
   for (auto& [id, peer] : peers_) peer.heard_ns += ns;
   device_wrote_ns_ = std::min(device_wrote_ns_, now_) + ns;
   for (Outstanding& each : log_writes_) each.since_ns += ns;

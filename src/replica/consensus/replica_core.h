@@ -106,6 +106,7 @@ struct LogRead {
 // That member computes and answers nothing meanwhile (beacon.h): it is not gone.
 struct MemberBusy {
   Member member;
+  Epoch may_lead_from = 0;  // its ReplicaCore::may_lead_from(), or 0 if it does not tell
 };
 // Whether the state that the log is applied to is all there. Without it nobody may lead.
 struct StateWhole {
@@ -208,6 +209,9 @@ class ReplicaCore {
   static constexpr int64_t kNever = INT64_MIN / 2;
   // Steps are never that far apart: it was stopped, or was not given the processor.
   static constexpr int64_t kAsleepNs = 100 * ReplicaOptions::kMs;
+  // Such a sleep still counts as this much time, because the sleeper listens between two of them.
+  // Otherwise a node whose turns are all long would never miss anybody.
+  static constexpr int64_t kCountedOfSleepNs = 20 * ReplicaOptions::kMs;
 
   using Actions = std::vector<Action>;
 
@@ -250,6 +254,8 @@ class ReplicaCore {
   virtual const Membership& membership() const;
   // As of that entry, for a checkpoint of it. REQUIRES: seq >= base.
   virtual const Membership& membership_at(Seq seq) const;
+  // Whether any part of the log that this replica has had since its start names that member.
+  virtual bool was_member(const Member&) const { return false; }
   // Why the leader cannot change the members so now; ok: ChangeMembers will do it.
   virtual Status may_change(const Membership& to) const;
   std::vector<PeerStatus> peer_status() const;
@@ -265,6 +271,10 @@ class ReplicaCore {
   bool hears_leader(int64_t now_ns) const {
     return leader_.valid() &&
            (leader_ == self() || awake(now_ns) - leader_heard_ns_ < options_.silent_ns);
+  }
+  // This replica leads no epoch before that one, and never will. The number does not decrease.
+  Epoch may_lead_from() const {
+    return leading() || role_ == Role::kCandidate ? epoch() : epoch() + 1;
   }
   // Leads an active epoch.
   bool serving() const { return role_ == Role::kPrimary; }
@@ -332,6 +342,7 @@ class ReplicaCore {
   virtual void policy_found(const Membership&) {}
   virtual void policy_change(const Membership&) {}
   virtual void policy_not_whole() {}
+  virtual void policy_slept(int64_t /*ns*/) {}  // That time was no silence of the leader.
   virtual void policy_learner(const Member&) {}
 
   // --- both ways ---
@@ -374,6 +385,7 @@ class ReplicaCore {
   // What a lease that was granted to others may still last.
   int64_t lease_left_ns() const;
   int64_t leader_heard_ns() const { return leader_heard_ns_; }
+  int64_t busy_heard_ns() const { return busy_heard_ns_; }
   int64_t led_since_ns() const { return led_since_ns_; }
   // No lease for the rest of the epoch: somebody was told to lead without waiting for it, and that
   // word may be heard late, when the handover was given up.
@@ -462,6 +474,7 @@ class ReplicaCore {
   std::deque<Outstanding> log_writes_;
   uint64_t log_write_bytes_ = 0;  // of all of them
   int64_t device_wrote_ns_ = kNever;
+  int64_t busy_heard_ns_ = kNever;  // from any voter
   std::map<uint64_t, std::pair<HardState, int64_t>> saves_;
   std::vector<Message> deferred_;  // wait for the newest promise
 

@@ -127,6 +127,7 @@ void ReplicaCore::on(const Message& message, const MatchPoint& point) {
     begin_match(message.from, peer);
     return;
   }
+  peer.durable = std::min(peer.durable, point.at.seq);  // Its store may have forgotten the rest.
   if (!tail_.may_hold(point.at)) {
     peer.state = Peer::kSnapshot;
     act(SendSnapshot{message.from});

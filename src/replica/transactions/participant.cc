@@ -124,26 +124,22 @@ bool Participant::waits_for_pledges(Branch& branch) {
   return true;
 }
 
-// Values are asked for once a round. What has left memory again by then is read on the spot.
-bool Participant::waits_for_values(Branch& branch) {
+Participant::Preparing Participant::preparing(Branch& branch) {
   // A value is pinned until the tasks that its callback posts have run.
   const auto waker = [this, &branch]() -> std::function<void()> {
     return lifetime_.guard([this, attempt = branch.attempt, serial = branch.serial] {
-      reactor_.post(lifetime_.guard([this, attempt, serial] { value_arrived(attempt, serial); }));
+      reactor_.post(lifetime_.guard([this, attempt, serial] { prepare_again(attempt, serial); }));
     });
   };
-  if (!branch.awaited_values) branch.awaited_values = hooks_.fetch(branch.calls, waker);
-  return branch.awaited_values > 0U;
+  return {branch.preparation, waker};
 }
 
-void Participant::value_arrived(const AttemptId& attempt, const Serial& serial) {
+void Participant::prepare_again(const AttemptId& attempt, const Serial& serial) {
   const auto found = branches_.find(attempt);
   if (found == branches_.end() || found->second.serial != serial) return;
   Branch& branch = found->second;
-  const size_t awaited = branch.awaited_values.value_or(0);
-  HF_ASSERT(awaited > 0 && branch.holds);
-  branch.awaited_values = awaited - 1;
-  if (awaited == 1 && !branch.pledged) run_after_wait(branch);
+  HF_ASSERT(branch.preparation == nullptr || branch.holds);
+  if (branch.preparation != nullptr && !branch.pledged) run_after_wait(branch);
 }
 
 void Participant::run_after_wait(Branch& branch) {
@@ -153,17 +149,19 @@ void Participant::run_after_wait(Branch& branch) {
 
 // A command that only reads still erases a key that has expired, and then needs it exclusively.
 void Participant::run(Branch& branch) {
-  if (waits_for_values(branch) || waits_for_pledges(branch)) return;
-  branch.awaited_values.reset();
+  Preparing state = preparing(branch);
+  if (!hooks_.prepare(branch.calls, state) || waits_for_pledges(branch)) return;
   Tried tried{.round = branch.round, .branch = branch.serial};
   // Requests may join an attempt until its first calls, and none may run at a time before it came.
   if (branch.work.now_ms == 0 && !branch.calls.empty()) {
     branch.runs_at_ms = branch.work.now_ms = reactor_.clock().wall_ms();
   }
   const size_t before = branch.work.effects.size();
+  const auto error = hooks_.run(branch.calls, state, branch.work, &tried.results);
+  if (!error) return;
+  branch.preparation = nullptr;
   const std::vector<ShardCall> calls = std::exchange(branch.calls, {});
-  const std::string error = hooks_.run(calls, branch.work, &tried.results);
-  if (!error.empty()) return refuse(branch, Tried::kRefused, error);
+  if (!error->empty()) return refuse(branch, Tried::kRefused, *error);
   for (size_t i = 0; i < calls.size(); ++i) keep_tally(branch.attempt, calls[i], &tried.results[i]);
   std::vector<LockedKey> written;
   visit_effects(std::string_view(branch.work.effects).substr(before), shard_.keyspace(),
@@ -358,7 +356,7 @@ void Participant::tick(const Excused& excused) {
     } else if (now - branch.asked_ns >= kAskNs) {
       branch.asked_ns = now;
       const bool busy = !branch.holds || branch.pledge_seq > shard_.commit_seq() ||
-                        branch.awaited_values > 0U || behind_pledges_.contains(branch.attempt);
+                        branch.preparation != nullptr || behind_pledges_.contains(branch.attempt);
       sender_.links().send(0, step_of(branch.attempt, Ask{busy}));
     }
   }

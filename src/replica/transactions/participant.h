@@ -15,6 +15,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <span>
@@ -50,15 +51,25 @@ struct BranchWork {
   bool wrote() const { return !effects.empty() || !messages.empty() || !relayed.empty(); }
 };
 
+// What the hooks keep for a branch until its calls have run.
+struct BranchPreparation {
+  virtual ~BranchPreparation() = default;
+};
+
 class Participant {
  public:
-  using Waker = std::function<std::function<void()>()>;
+  // A hook that waits calls what `waker` gives in a later turn, and is then called again.
+  struct Preparing {
+    std::unique_ptr<BranchPreparation>& preparation;
+    std::function<std::function<void()>()> waker;
+  };
   struct Hooks {
-    // Asks for the values that the calls need from the device, and returns how many. What the waker
-    // gives is called once for each, in a later turn.
-    std::function<size_t(std::span<const ShardCall>, const Waker&)> fetch;
-    // Runs the calls as a trial, and adds to the work. Returns an error if they cannot run.
-    std::function<std::string(std::span<const ShardCall>, BranchWork&, std::vector<CallResult>*)>
+    // Gets what the calls need from the device. False: it waits.
+    std::function<bool(std::span<const ShardCall>, Preparing&)> prepare;
+    // Runs the calls as a trial, and adds to the work. Returns an error if they cannot run, and
+    // nothing if they have met a page for which it waits.
+    std::function<std::optional<std::string>(std::span<const ShardCall>, Preparing&, BranchWork&,
+                                             std::vector<CallResult>*)>
         run;
     std::function<bool(SlotId)> serves;
     // The work is in the shard's newest entry.
@@ -94,11 +105,11 @@ class Participant {
 
   struct Branch : KeyLocks::Owner {
     Serial serial;
-    NodeId leader = 0;                     // of the attempt
-    uint32_t round = 0;                    // that comes next
-    std::vector<ShardCall> calls;          // of this round
-    int64_t calls_ns = 0;                  // when they came
-    std::optional<size_t> awaited_values;  // of those; nothing until they are asked for
+    NodeId leader = 0;                               // of the attempt
+    uint32_t round = 0;                              // that comes next
+    std::vector<ShardCall> calls;                    // of this round
+    int64_t calls_ns = 0;                            // when they came
+    std::unique_ptr<BranchPreparation> preparation;  // of those; null if they have lacked nothing
     BranchWork work;
     Seq pledge_seq = 0;
     int64_t asked_ns = 0;
@@ -111,8 +122,8 @@ class Participant {
   void take(NodeId from, const AttemptId& attempt, const Decided& step);
   bool serves_all(std::span<const LockedKey> keys) const;
   bool waits_for_pledges(Branch& branch);
-  bool waits_for_values(Branch& branch);
-  void value_arrived(const AttemptId& attempt, const Serial& serial);
+  Preparing preparing(Branch& branch);
+  void prepare_again(const AttemptId& attempt, const Serial& serial);
   void run_after_wait(Branch& branch);
   void run(Branch& branch);
   void keep_tally(const AttemptId& attempt, const ShardCall& call, CallResult* result);

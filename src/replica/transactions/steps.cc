@@ -42,7 +42,7 @@ void step_fields(Fields& io, std::vector<Item>& items) {
 void step_fields(Fields& io, ShardCall& call) {
   io.fixed(call.kind, ShardCall::kEndTally);
   io.fixed(call.db, DbId{kDbCount - 1});
-  io.flags({&call.resp3, &call.in_script, &call.brief});
+  io.flags({&call.resp3, &call.in_script, &call.brief, &call.despite_memory, &call.despite_device});
   step_fields(io, call.keys);
   step_fields(io, call.words);
   step_fields(io, call.effects);

@@ -64,6 +64,9 @@ struct ShardCall {
   // The call is made for one of several requests, which go alone if their replies are long. Needs
   // StoreFormat::kOf02.
   bool brief = false;
+  // The client's command is not refused when memory is full, or when the device is, so this call
+  // must not be either. Both need StoreFormat::kOf03.
+  bool despite_memory = false, despite_device = false;
   bool operator==(const ShardCall&) const = default;
 };
 

@@ -81,6 +81,7 @@ enum class FrameType : uint8_t {
   kTransactionStep = 54,
   kEvict = 55,
   kStoreIs = 56,
+  kCommitIs = 57,
 };
 
 // Flag 1 is reserved.

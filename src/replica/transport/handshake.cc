@@ -25,6 +25,10 @@ constexpr std::string_view kDialledKeyLabel = "holdfast key of who was dialled";
 constexpr std::string_view kDiallerKeyLabel = "holdfast key of who dialled";
 constexpr std::string_view kMarkLabel = "holdfast mark";
 
+size_t welcome_bytes(uint32_t features) {
+  return kWelcomeBytes + ((features & kFeature03) != 0 ? sizeof(Identity) : 0);
+}
+
 struct Hello {
   uint8_t min_version = 0, max_version = 0, role = 0, flags = 0;
   uint32_t features = 0;
@@ -222,9 +226,10 @@ void Handshake::take_hello(const FrameHeader& header, std::string_view payload) 
   put_fixed(welcome, identity_.self.node);
   put_fixed(welcome, identity_.self.store);
   welcome += view_of(nonce_);
+  if ((session_.features & kFeature03) != 0) put_fixed(welcome, identity_.cluster_identity);
   said_ += welcome;
   welcome += proof(kWelcomeLabel);
-  HF_ASSERT(welcome.size() == kWelcomeBytes);
+  HF_ASSERT(welcome.size() == welcome_bytes(session_.features));
   send(FrameType::kWelcome, welcome);
 }
 
@@ -238,7 +243,8 @@ std::optional<Handshake::Refused> Handshake::judge_hello(std::string_view payloa
   }
   if (hello.role != static_cast<uint8_t>(identity_.role)) return Refused{Refusal::kOtherRole};
   peer_cluster_identity_ = hello.cluster_identity;
-  if (are_strangers(hello.cluster_identity, identity_.cluster_identity)) {
+  if ((session_.features & kFeature03) == 0 &&
+      are_strangers(hello.cluster_identity, identity_.cluster_identity)) {
     return Refused{Refusal::kStranger};
   }
   if (hello.from.node == identity_.self.node) return Refused{Refusal::kSelf};
@@ -262,12 +268,12 @@ void Handshake::take_proof(std::string_view payload) {
 
 void Handshake::take_welcome(const FrameHeader& header, std::string_view payload) {
   if (header.cluster != identity_.cluster) return refuse(Refusal::kOtherCluster);
-  if (payload.size() != kWelcomeBytes) return refuse(Refusal::kMalformed);
+  if (payload.size() < kWelcomeBytes) return refuse(Refusal::kMalformed);
   if (const auto why = judge_welcome(payload)) return refuse(*why);
   session_.authenticated = !identity_.secret.empty();
-  said_ += payload.substr(0, kWelcomeBytes - kProofBytes);
+  said_ += payload.substr(0, payload.size() - kProofBytes);
   const auto is_proven = [&] {
-    return equal_in_constant_time(payload.substr(kWelcomeBytes - kProofBytes),
+    return equal_in_constant_time(payload.substr(payload.size() - kProofBytes),
                                   proof(kWelcomeLabel));
   };
   if (!identity_.previous_secret.empty() && !is_proven()) {
@@ -287,6 +293,9 @@ std::optional<Refusal> Handshake::judge_welcome(std::string_view payload) {
   session_.features = in.fixed<uint32_t>();
   session_.peer.node = in.fixed<NodeId>();
   session_.peer.store = in.fixed<StoreId>();
+  if (payload.size() != welcome_bytes(session_.features)) return Refusal::kMalformed;
+  in.bytes(nonce_.size());
+  if ((session_.features & kFeature03) != 0) peer_cluster_identity_ = in.fixed<Identity>();
   if (unused != 0 || (flags & ~kHasSecret) != 0) return Refusal::kMalformed;
   if (session_.version < kMinWireVersion || session_.version > kMaxWireVersion) {
     return Refusal::kNoCommonVersion;

@@ -4,7 +4,8 @@
 //
 // What must hold when both sides are done:
 //  - same cluster, same role of the connection, a version both speak, features both have;
-//  - they do not know their cluster by different identities (ClusterMap::identity);
+//  - each knows the other's identity, so that PeerLink can turn a proven stranger away. A dialler
+//    before 0.3.0 is not told it, and is refused here if it is a stranger;
 //  - each is the node that the other wanted, with the store that the other expects, if it expects
 //    one; a node does not talk to itself;
 //  - if one side has a secret, they have one in common: each has proven it over both nonces and all
@@ -24,6 +25,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/identity.h"
 #include "replica/transport/frame.h"
 #include "replica/transport/wire.h"
 
@@ -51,11 +53,6 @@ enum class Refusal : uint8_t {
 };
 // "other cluster": for log lines.
 std::string_view refusal_text(Refusal why);
-
-// Of two identities of clusters, each of which may be unknown.
-inline bool are_strangers(uint64_t one, uint64_t other) {
-  return one != 0 && other != 0 && one != other;
-}
 
 // What a node says of itself, and insists on.
 struct LinkIdentity {
@@ -97,7 +94,7 @@ class Handshake {
   bool refused_by_peer() const { return refused_by_peer_; }
   // Who the other side says it is; no node while it has not said.
   Member peer() const { return session_.peer; }
-  // The identity of its cluster, which only a side that dials tells; 0: none was told.
+  // The identity of its deployment; 0: none was told.
   uint64_t peer_cluster_identity() const { return peer_cluster_identity_; }
 
  private:

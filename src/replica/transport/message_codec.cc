@@ -20,7 +20,7 @@ constexpr std::string_view kNames[] = {
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",      "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",      "Published", "Busy",        "Pull",
     "Pulled",        "Verdict",     "Loads",           "Figures",   "TimeIs",      "SharedIs",
-    "RankIs",        "Weights",     "TransactionStep", "Evict",     "StoreIs"};
+    "RankIs",        "Weights",     "TransactionStep", "Evict",     "StoreIs",     "CommitIs"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -104,7 +104,15 @@ void fields(Fields& io, RankIs& m) {
 
 void fields(Fields& io, StoreIs& m) {
   io.fixed(m.format);
-  io.flags({&m.parts});
+  io.flags({&m.parts, &m.has_data, &m.awaits_founding, &m.founds});
+  if (!io.goes_on(m.identity != 0)) return;
+  io.fixed(m.identity);
+  io.require(m.identity != 0);
+}
+
+void fields(Fields& io, CommitIs& m) {
+  fields(io, m.at);
+  io.fixed(m.kind, CommitIs::kBegan);
 }
 
 void fields(Fields& io, Evict& m) {
@@ -363,7 +371,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kStoreIs));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kCommitIs));
 
 }  // namespace
 

@@ -87,6 +87,7 @@ void PeerLink::greeted(Greeter& greeter) {
 }
 
 void PeerLink::retry(const std::string& why, bool refused) {
+  was_tried_ = true;
   const bool expected = !refused && context_.hooks.is_spare(wanted_.node);
   // Nodes that start together do not begin to listen at the same moment.
   constexpr int64_t kStartNs = 5 * kNsPerSecond;
@@ -123,6 +124,10 @@ void PeerLink::connect_after(int64_t delay_ms, int64_t spare_due_ns) {
 
 void PeerLink::adopt(Greeter& greeter) {
   const auto self = shared_from_this();
+  if (meets_stranger(greeter.handshake().peer_cluster_identity())) {
+    if (!conn_ && !greeter_ && dials()) retry(std::string(refusal_text(Refusal::kStranger)), true);
+    return;
+  }
   if (conn_) drop_conn("the other side connected anew");
   if (stopped_) return;
   context_.reactor.cancel(std::exchange(retry_timer_, 0));
@@ -130,7 +135,9 @@ void PeerLink::adopt(Greeter& greeter) {
   tried_ = 0;
   for (Place& place : places_) place.failure.clear();
   ++stats_.connects;
-  refused_as_stranger_ = false;
+  refused_as_stranger_ = store_told_ = false;
+  was_tried_ = true;
+  stranger_ = 0;
   cluster_identity_ = greeter.handshake().peer_cluster_identity();
   const LinkSession& session = greeter.handshake().session();
   store_ = {};
@@ -141,14 +148,41 @@ void PeerLink::adopt(Greeter& greeter) {
                        {"address", greeter.address().to_string()},
                        {"authenticated", session.authenticated}});
   const auto conn = conn_;
+  tell_store();
   context_.hooks.on_link(session.peer, true);
   if (conn == conn_) conn->start(greeter.early());
+  if (context_.store) flush();
 }
 
-void PeerLink::drop_stranger() {
-  if (conn_ && are_strangers(cluster_identity_, context_.identity.cluster_identity)) {
-    on_lost(std::string(refusal_text(Refusal::kStranger)));
-  }
+bool PeerLink::meets_stranger(Identity identity) {
+  if (!are_strangers(identity, context_.identity.cluster_identity)) return false;
+  refused_as_stranger_ = true;
+  stranger_ = identity;
+  stranger_ns_ = context_.reactor.clock().mono_ns();
+  return true;
+}
+
+Identity PeerLink::stranger() const {
+  const int64_t lately_ns = 3 * context_.options.max_retry_ms * kNsPerMs;
+  return !conn_ && context_.reactor.clock().mono_ns() - stranger_ns_ < lately_ns ? stranger_ : 0;
+}
+
+void PeerLink::own_store_changed() {
+  store_told_ = false;
+  if (!conn_) return;
+  if (meets_stranger(cluster_identity_))
+    return on_lost(std::string(refusal_text(Refusal::kStranger)));
+  tell_store();
+}
+
+// No other message leaves before this one, because the peer judges them by it.
+bool PeerLink::tell_store() {
+  if (store_told_ || !context_.store || !has(kFeature02) || peer().store == 0) return true;
+  StoreIs store = *context_.store;
+  store.identity = context_.identity.cluster_identity;
+  if (!has(kFeature03)) store = {std::min(store.format, StoreFormat::kOf02), store.parts};
+  store_told_ = conn_->send(encode_message({0, 0, context_.identity.self, peer(), store}));
+  return store_told_;
 }
 
 void PeerLink::drop_conn(const std::string& why) {
@@ -162,7 +196,12 @@ void PeerLink::drop_conn(const std::string& why) {
 // --- what the connection says ---
 
 void PeerLink::on_message(Message message) {
-  if (const auto* store = std::get_if<StoreIs>(&message.body)) store_ = *store;
+  if (const auto* store = std::get_if<StoreIs>(&message.body)) {
+    if (meets_stranger(store->identity))
+      return on_lost(std::string(refusal_text(Refusal::kStranger)));
+    store_ = *store;
+    if (store->identity != 0) cluster_identity_ = store->identity;
+  }
   context_.hooks.on_message(std::move(message));
 }
 
@@ -187,7 +226,8 @@ SendResult PeerLink::send(const Message& message) {
     ++stats_.dropped_member;
     return SendResult::kOtherMember;
   }
-  return conn_->send(encode_message(message)) ? SendResult::kQueued : SendResult::kFull;
+  return tell_store() && conn_->send(encode_message(message)) ? SendResult::kQueued
+                                                              : SendResult::kFull;
 }
 
 void PeerLink::flush() {

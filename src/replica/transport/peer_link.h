@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "base/net/net.h"
 #include "base/random.h"
 #include "base/reactor/reactor.h"
@@ -49,6 +50,7 @@ struct PeerContext {
   PeerHooks hooks;
   std::function<Handshake::Nonce()> nonce;
   PeerConnShared conns;
+  std::optional<StoreIs> store = {};  // for peers that have one too
 };
 
 // Which of two nodes opens the connection between them. Both must mean the same.
@@ -109,12 +111,17 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   }
   bool is_delayed() const { return conn_ != nullptr && conn_->is_delayed(); }
   size_t queued_bytes() const { return conn_ ? conn_->queued_bytes() : 0; }
-  // See Handshake::peer_cluster_identity(); of the newest connection.
-  uint64_t cluster_identity() const { return cluster_identity_; }
-  // The other node has refused the last attempt to connect, because this one is a stranger.
+  // The peer's, as it was last told over the newest connection.
+  Identity cluster_identity() const { return cluster_identity_; }
+  // The last attempt to connect has failed, because the two nodes are strangers.
   bool refused_as_stranger() const { return refused_as_stranger_; }
-  // Ends the connection of a node that has turned out to belong to another cluster.
-  void drop_stranger();
+  // The identity of a stranger that has lately proved the secret under this number, or 0. A link
+  // that is up has none.
+  Identity stranger() const;
+  // The link has been up, or an attempt to connect has failed, or it is the peer that dials.
+  bool was_tried() const { return was_tried_ || !dials(); }
+  // This node's identity or store has changed. The peer is told, unless it is a stranger now.
+  void own_store_changed();
   const PeerStats& stats() const { return stats_; }
 
   void on_message(Message message) override;
@@ -137,6 +144,8 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   void retry(const std::string& why, bool refused);
   void connect_after(int64_t delay_ms, int64_t spare_due_ns);
   void drop_conn(const std::string& why);
+  bool meets_stranger(Identity identity);
+  bool tell_store();
 
   PeerContext& context_;
   const Member wanted_;
@@ -146,7 +155,10 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   Dial dial_;
   bool stopped_ = false;
   bool refused_as_stranger_ = false;
-  uint64_t cluster_identity_ = 0;
+  bool was_tried_ = false;
+  bool store_told_ = false;  // over this connection
+  Identity cluster_identity_ = 0, stranger_ = 0;
+  int64_t stranger_ns_ = 0;  // when it was last met
   StoreIs store_;
   std::shared_ptr<Greeter> greeter_;
   std::shared_ptr<PeerConn> conn_;

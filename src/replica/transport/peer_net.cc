@@ -39,8 +39,8 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
   context_.identity.features |=
       kFeatureIdentity | kFeatureWatch | kFeatureShared | kFeatureDocuments;
-  context_.identity.features |=
-      kFeatureBalance | kFeatureUsage | kFeatureTransactions | kFeatureEvict | kFeature02;
+  context_.identity.features |= kFeatureBalance | kFeatureUsage | kFeatureTransactions |
+                                kFeatureEvict | kFeature02 | kFeature03;
 }
 
 PeerNet::~PeerNet() {
@@ -66,9 +66,20 @@ void PeerNet::set_peer(NodeId node, std::vector<Address> addresses, StoreId stor
   link->start();
 }
 
-void PeerNet::set_cluster_identity(uint64_t identity) {
-  if (std::exchange(context_.identity.cluster_identity, identity) == identity) return;
-  for (const auto& [node, link] : std::map(links_)) link->drop_stranger();
+void PeerNet::set_cluster_identity(Identity identity) {
+  if (std::exchange(context_.identity.cluster_identity, identity) != identity) own_store_changed();
+}
+
+void PeerNet::tell_of_store(const StoreIs& store) {
+  if (std::exchange(context_.store, store) != store) own_store_changed();
+}
+
+void PeerNet::own_store_changed() {
+  for (const auto& [node, link] : std::map(links_)) {
+    link->own_store_changed();
+    unflushed_.push_back(link);
+  }
+  flush_later();
 }
 
 void PeerNet::hurry(NodeId node) {
@@ -191,7 +202,7 @@ void PeerNet::flush_later() {
 
 void PeerNet::say_busy() {
   const Member self = context_.identity.self;
-  const Payload busy = encode_message({0, 0, self, {}, Busy{self.node}});
+  const Payload busy = encode_message({0, busy_epoch_.load(), self, {}, Busy{self.node}});
   const std::lock_guard lock(context_.conns.sending);
   for (PeerConn* conn : context_.conns.open) conn->say_busy(busy);
 }

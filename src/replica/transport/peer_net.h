@@ -12,6 +12,7 @@
 // destroys it.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <list>
 #include <map>
@@ -56,7 +57,10 @@ class PeerNet {
   // From now on, nodes that are not known may connect (those with the secret), and are known then.
   void accept_unknown() { accepts_unknown_ = true; }
   // From now on, nodes that know their cluster by another identity are refused; 0: none is.
-  void set_cluster_identity(uint64_t identity);
+  void set_cluster_identity(Identity identity);
+  Identity cluster_identity() const { return context_.identity.cluster_identity; }
+  // Each peer with a store is told this, with the identity, before any further message.
+  void tell_of_store(const StoreIs& store);
   // Somebody says that the node is there (again): it is dialled at once, if we are who dials.
   void hurry(NodeId node);
   // Forgets it and closes its connection; on_link says down.
@@ -74,6 +78,8 @@ class PeerNet {
 
   // To all who know what it means: this node's thread is at a long task. Any thread; at once.
   void say_busy();
+  // Sets the epoch that Busy carries: in an elected group, ReplicaCore::may_lead_from().
+  void set_busy_epoch(Epoch epoch) { busy_epoch_.store(epoch, std::memory_order_relaxed); }
 
   // Null: unknown node. Until the next set_peer() or remove_peer() of it.
   const PeerLink* link(NodeId node) const;
@@ -90,6 +96,7 @@ class PeerNet {
   void say_refused(const Greeter& greeter);
   std::optional<Handshake::Refused> judge(const Member& from) const;
   void flush_later();
+  void own_store_changed();
 
   PeerContext context_;
   std::unique_ptr<Listener> listener_;
@@ -99,6 +106,7 @@ class PeerNet {
   Seldom refusals_;                               // in the log
   std::vector<std::shared_ptr<PeerLink>> unflushed_;
   std::vector<std::shared_ptr<PeerLink>> flushing_;
+  std::atomic<Epoch> busy_epoch_ = 0;
   bool flush_posted_ = false;
   Lifetime lifetime_;
 };

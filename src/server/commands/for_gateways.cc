@@ -6,6 +6,7 @@
 #include "base/text/parse_number.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
+#include "server/gateways/introduction.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -41,6 +42,25 @@ void gateway_features(CommandContext& c) {
   if (lacks_login(c)) return;
   session_of(c).withdraws_waits = true;
   c.reply.integer(1);
+}
+
+// It needs no login, because some of a gateway's connections log in only later.
+void gateway_meet(CommandContext& c) {
+  const Belonging own = c.server.hooks().belonging();
+  Introduction node =
+      Introduction::of(c.options(), own.waits ? 0 : own.identity, own.labelled, c.args);
+  // A gateway needs this right just when no node can be asked for it.
+  const std::string_view words[] = {"GATEWAY", "ACCEPT", "0"};
+  const AclUser& user = c.server.front().access().acl().default_user();
+  for (const auto& command : c.server.front().clients().commands().find("gateway")->subcommands) {
+    if (command->full_name != "gateway|accept") continue;
+    node.default_may_accept = user.check(*command, words).allowed();
+  }
+  c.reply.simple(node.encode());
+}
+
+void gateway_accept(CommandContext& c) {
+  c.fail("ERR GATEWAY ACCEPT is for a gateway that runs alone");
 }
 
 // FOR and RESUME have no reply, so a mistake closes the connection.
@@ -126,6 +146,13 @@ constexpr uint32_t kOfLink = (kBetweenGateways & ~kAdmin) | kNoAuth | kLoading |
 constexpr CommandSpec kGatewaySubcommands[] = {
     kClusterRows.row("features", 2, kOfLink, {}, gateway_features, "0.2.0", "O(1)",
                      "Says that the node knows the subcommands for a gateway's connections."),
+    kClusterRows.row("meet", 5, kOfLink, {}, gateway_meet, "0.3.0", "O(1)",
+                     "Tells a gateway whose data this node has, and proves cluster.secret to it.",
+                     "nonce proof previous-proof"),
+    kClusterRows.row("accept", 3, kAdmin | kNoScript | kNoMulti | kStale | kLoading, {},
+                     gateway_accept, "0.3.0", "O(N) where N is the number of clients",
+                     "Makes a gateway serve another deployment, and disconnects all its clients.",
+                     "identity"),
     kClusterRows.row("for", 3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
                      "Says whose commands follow on a shared connection. It has no reply.",
                      "client"),

@@ -83,8 +83,8 @@ bool log_change(CommandContext& c, const SharedState& before, SharedState state)
 bool put_user(CommandContext& c, SharedState* state, const AclUser& user) {
   if (const std::string why = user.why_not_kept(); !why.empty()) return refuse(c, "ERR " + why);
   for (const AclSelector& selector : user.selectors()) {
-    const std::string rule = selector.rule_of_02();
-    if (rule.empty() || c.shard().engine().info().allows(StoreFormat::kOf02)) continue;
+    const std::string rule = selector.rule_newer_than(c.shard().engine().info().format);
+    if (rule.empty()) continue;
     return refuse(c, "ERR an older release would lock out user '" + user.name() +
                          "' for its rule '" + rule +
                          "': leave that out, or run `holdfast upgrade finish` first");

@@ -99,6 +99,7 @@ void SharedKeeper::offer(std::string_view encoded) { take(encoded, false); }
 // The state goes along unasked, so that a new node has it before its first map.
 void SharedKeeper::connected(NodeId node) {
   revisions_.erase(node);
+  held_.erase(node);
   const PeerLink* link = hooks_.net()->link(node);
   lacking_.erase(node);
   for (const uint32_t feature : {kFeatureShared, kFeatureDocuments}) {
@@ -119,7 +120,22 @@ void SharedKeeper::receive(NodeId from, const SharedIs& message) {
   revisions_[from] = message.revision;
   if (message.state.size() == 0) return;
   if (mutant(Mutant::kStaleUser) && state_.revision != 0) return;
-  if (!take(*message.state.together(), catching_up)) tell(from, false);
+  if (message.revision > state_.revision && !hooks_.belongs(from)) {
+    held_[from] = message;
+    // The sender need not wait, because this node serves none of its data without the state.
+    hooks_.net()->send({0, 0, hooks_.net()->self(), {from, 0}, SharedIs{message.revision, {}}});
+    return;
+  }
+  if (!take(*message.state.together(), catching_up || !held_.empty())) tell(from, false);
+}
+
+void SharedKeeper::take_held() {
+  std::erase_if(held_, [this](const auto& held) {
+    const PeerLink* link = hooks_.net() == nullptr ? nullptr : hooks_.net()->link(held.first);
+    if (link == nullptr || !link->up()) return true;
+    if (hooks_.belongs(held.first)) take(*held.second.state.together(), true);
+    return held.second.revision <= state_.revision;
+  });
 }
 
 void SharedKeeper::tell(NodeId node, bool with_state) {

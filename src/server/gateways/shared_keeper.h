@@ -3,6 +3,8 @@
 // before it serves, even if it has no copy of the shard that decides on it.
 //
 // Only committed revisions get here, so the newest one always holds.
+// The state belongs to a deployment, so that of a peer is held back until both are known to be of
+// the same one. An empty node therefore takes it at the moment when it is admitted.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -31,6 +33,8 @@ class SharedKeeper {
     // logged in by rules that were out of date, or as a user that has been deleted and made again.
     std::function<void(const SharedState&, bool catching_up)> adopt;
     std::function<Handshake::Nonce()> nonce = {};  // unpredictable bytes; empty: the kernel's
+    // Whether that peer, which is connected, is known to be of this node's deployment.
+    std::function<bool(NodeId)> belongs = [](NodeId) { return true; };
   };
 
   // The references outlive it. `directory` is empty for a process that keeps no files.
@@ -49,6 +53,8 @@ class SharedKeeper {
   void offer(std::string_view encoded);
   void connected(NodeId node);
   void receive(NodeId from, const SharedIs& message);
+  // Takes what was held back from peers that have turned out to belong.
+  void take_held();
 
   // All connected peers have this revision, except those that cannot know of it.
   bool is_spread() const { return behind().empty(); }
@@ -72,6 +78,7 @@ class SharedKeeper {
   int64_t changed_ns_ = 0;
   Status saved_;
   std::map<NodeId, uint64_t> revisions_;  // of peers, over their present connections
+  std::map<NodeId, SharedIs> held_;       // from peers that may be of another deployment
   std::map<NodeId, uint32_t> lacking_;    // the features that older peers lack
   Lifetime lifetime_;
 };

@@ -97,14 +97,16 @@ class Finder {
     if (member == self) return;
     const std::string node = "node " + std::to_string(member.node);
     const GroupPeer peer = link_to(server_, member.node);
+    if (peer.is_stranger) return;  // The node around this server tells of that.
     if (!peer.up) {
       const std::string address = client_address_of(server_, member.node);
       add("member " + node,
           node + " of this group is not reached" +
               (address.empty() ? "" : ", at " + address + ": start it, or check the network"));
     } else if (peer.member != member) {
-      add("member " + node, node + " of this group has another store: its copy is lost. The " +
-                                "primary sends it a new one if its data.dir was empty");
+      add("member " + node, node +
+                                " of this group has another store than it had. If that is empty, "
+                                "the primary sends it a new copy");
     }
   }
 
@@ -215,6 +217,7 @@ std::string why_not_ready(Server& server) {
   }
   const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
   if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";
+  if (map->shards.empty()) return "the cluster has no shards yet";
   const Member self = server.hooks().cluster_self();
   for (const ClusterShard& shard : map->shards) {
     const std::vector<Member>& members = shard.record.active.members;

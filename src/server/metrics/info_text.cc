@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/text/quoted.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
 #include "replica/repairs.h"
@@ -54,6 +55,7 @@ void health_section(const FigureSource& s, MetricSheet& t) {
   if (s.server != nullptr) {
     for (const std::string& text : s.server->source().notes()) notes.push_back(text);
     for (const std::string& text : s.server->followers().notes()) notes.push_back(text);
+    for (const std::string& text : s.server->indexing().notes()) notes.push_back(text);
     const CrossShard* cross_shard = s.server->cross_shard();
     if (cross_shard != nullptr && !cross_shard->note().empty())
       notes.push_back(cross_shard->note());
@@ -301,7 +303,8 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   t.line("durability", find_option("durability")->get(s.options));
   t.gauge("store_format", "holdfast_store_format",
           s.hooks.store_format ? static_cast<uint64_t>(s.hooks.store_format()) : 0,
-          "Format of the store; 4 once the upgrade to 0.2.0 is finished, 0 while it is loaded.");
+          "Format of the store; 5 once the upgrade to 0.3.0 is finished, 0 while it is loaded.");
+  t.line("identity", hex16(s.hooks.belonging().identity));
   t.gauge("last_seq", "holdfast_last_seq", shards.sum(std::mem_fn(&Shard::last_seq)),
           "Number of the newest log entry, summed over the shards.");
   t.gauge("commit_seq", "holdfast_commit_seq", shards.sum(std::mem_fn(&Shard::commit_seq)),

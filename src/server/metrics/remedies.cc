@@ -30,8 +30,7 @@ constexpr Remedy kRemedies[] = {
      "Do not stop the server. Move the files back, or save the data with holdfast backup "
      "(docs/RECOVERY.md, \"Files that were removed\")."},
     {"set-aside *", "cannot be set aside",
-     "Free space on the disk of data.dir, and the node goes on by itself. CONFIG SET "
-     "data.set_aside_s 0 discards the data instead, with all that was set aside before."},
+     "Free space on the disk of data.dir, and the node goes on by itself."},
     {"log-full", "has no room for writes",
      "Writes resume after the next checkpoint. If none completes, free disk space, or bring back "
      "the other copies of the shard that is named."},
@@ -72,11 +71,43 @@ constexpr Remedy kRemedies[] = {
      "Compare the machine's clock with the true time, set it right, and run NTP on every node."},
     {"loading", "its store is being loaded", "Wait. INFO persistence shows the progress."},
 
+    {"unfounded|waits", "all nodes that have started are empty",
+     "If the nodes had data, mount their disks and restart them. Run holdfast found only to begin "
+     "without data."},
+    {"unfounded|waits", "is not that of the deployment in cluster.label_copy",
+     "If the nodes had data, mount their disks and restart them. Run holdfast found only to begin "
+     "with that other data."},
+    {"label-copy", "but this store has no identity",
+     "Check that the node has its own disk. If it is meant to go on with this one, remove that "
+     "file and restart the node."},
+    {"label-copy", "cluster.label_copy cannot be written",
+     "Make the file and its directory writable, or the node will not notice a missing disk. If the "
+     "file names another deployment, check that the node has its own disk."},
+    {"data of node ", "was last seen with data that this group lacks",
+     "Keep that node's data.dir, because the group may have begun without it. Its log says how to "
+     "copy its keys. Then start the node empty, or take it out of cluster.members."},
+    {"deployment", " is not used, because it has ",
+     "Check the gateway's addresses and secret, and that the server has its own disk. Accept "
+     "another deployment only if this gateway is meant to serve it."},
+    {"deployment of node ", "has the data of another deployment",
+     "Check the address and the disk of both nodes, and empty neither. One of them has the wrong "
+     "disk, or is listed by mistake."},
+    {"commits of node ", "has acknowledged writes that this node lacks",
+     "Start all members, and keep that node's disk. Only if that disk is lost, start the node with "
+     "a new one."},
+    {"forked", "has acknowledged writes that the others have lost",
+     "Keep this node's disk. Its keys are being set aside. For a WAL device or volume, save "
+     "data.dir, and then start the node with a new one."},
+    {"lost-writes", "the other copies have lost acknowledged writes",
+     "Read that directory with holdfast rescue, and copy back the keys that you need "
+     "(docs/RECOVERY.md, \"Data that was set aside\"). Then move it away. Changes of users and "
+     "settings may be lost too, so check ACL LIST and SHARE LIST."},
     {"no-primary", "this node has no data",
      "Start all members of a new group. In an existing group, wait for the primary's copy; if "
      "there is no primary, see docs/RECOVERY.md, \"A majority\"."},
     {"no-primary", "this node has a single server's data",
-     "Start the other members empty, or start this node as a single server for now."},
+     "Check that this node has its own disk, and start the other members with theirs. To serve "
+     "this data meanwhile, start this node as a single server."},
     {"no-primary", "the coordinators have no leader",
      "Start the coordinators that are down, or check the network between them. Data is served "
      "meanwhile, but stop no storage node."},
@@ -90,8 +121,8 @@ constexpr Remedy kRemedies[] = {
      "Wait before you stop another node. If the copy does not catch up, its disk or its network is "
      "too slow for the rate of writes."},
     {"member node |the copy on node ", "has another store",
-     "The node has come back without its data. If its data.dir was empty, wait for the new copy; "
-     "otherwise restart it with the right data.dir, or with an empty one."},
+     "Check that the node's disk is mounted. If it is, and was empty, wait for the new copy. Do "
+     "not empty a directory that has data."},
     {"member node ", "of this group is not reached",
      "Start that node, or check the network and cluster.secret. If its disk is lost, start it with "
      "an empty data.dir."},
@@ -142,14 +173,14 @@ constexpr Remedy kRemedies[] = {
      "Check that the gateway's machine reaches that address, which is the node's resp.port or its "
      "cluster.announce."},
     {"stranger", "belongs to another cluster",
-     "Correct cluster.coordinators and restart the node. Empty its data.dir only if the data is "
-     "not needed."},
+     "Correct cluster.coordinators or the mounts, and restart the nodes. Keep this node's "
+     "data.dir, which may have the last copy of its data."},
     {"late-single", "the cluster has begun without it",
      "Start the node as a single server again, and copy its keys into the cluster with holdfast "
      "import. Empty its data.dir only if the data is not needed."},
     {"stranger node ", "copies that this cluster did not give it",
-     "Stop that node and check its data.dir and cluster.coordinators. Empty its data.dir only if "
-     "the data is not needed."},
+     "Stop that node and check its data.dir and cluster.coordinators. Keep that directory, which "
+     "may have the last copy of its data."},
     {"not-ready", "commands of clients wait: ",
      "Start the nodes that are down, or check that the gateway reaches them and has their "
      "password."},

@@ -115,6 +115,32 @@ TEST_CASE("view change: in order, who answers before the last primary ends the w
   CHECK(fenced(kB));  // the first fence may have been lost
 }
 
+TEST_CASE("view change: nobody is chosen whose log ends before a reported commit (L5)") {
+  Change c;
+  c.change.note_commit(kA, 8);
+  c.begin();
+  c.decide();
+  c.testify(kB, {4, 7, 1});
+  c.testify(kC, {4, 7, 1});
+  CHECK_FALSE(c.deciding());
+  CHECK(c.change.awaited() == kA);
+  c.testify(kA, {4, 8, 2});
+  c.decide();
+  CHECK(c.candidate() == kA);
+  CHECK_FALSE(c.change.awaited().valid());
+}
+
+TEST_CASE("view change: a commit that the others have, or that is taken back, delays nothing") {
+  for (const Seq reported : {Seq{7}, Seq{0}}) {
+    Change c;
+    c.change.note_commit(kA, 8);
+    c.change.note_commit(kA, reported);
+    c.begin();
+    c.form();
+    CHECK(c.candidate() == kB);
+  }
+}
+
 TEST_CASE("view change: an equal log leads if it is preferred") {
   Change c;
   c.begin(kC);

@@ -140,6 +140,8 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"cluster.shards", "2"},
       {"cluster.replicas", "1"},
       {"cluster.first_nodes", "5"},
+      {"cluster.founding", "manual"},
+      {"cluster.label_copy", "node.label"},
       {"cluster.failure_timeout_ms", "3000"},
       {"cluster.busy_timeout_ms", "60000"},
       {"cluster.lease_reads", "no"},

@@ -132,6 +132,11 @@ TEST_CASE("cluster map: only nodes that know transactions are told of them") {
     map.format = StoreFormat::kOf02;
     CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
     CHECK(encode_cluster_map(map, MapReader::kKnowsNoFormat) == bytes);
+    const std::string of_02 = encode_cluster_map(map);
+    map.format = StoreFormat::kOf03;
+    CHECK(encode_cluster_map(map)[0] == 6);
+    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
+    CHECK(encode_cluster_map(map, MapReader::kKnowsNoLabels) == of_02);
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "base/random.h"
+#include "base/sha.h"
 
 namespace holdfast::handshake_test {
 namespace {
@@ -187,6 +188,40 @@ std::string hello_with(size_t at, std::string_view bytes) {
 }
 
 }  // namespace
+
+TEST_CASE("handshake: both sides learn the other's identity, under the proof of the secret") {
+  LinkIdentity a = node(1, "s3cret", kFeatureIdentity | kFeature03),
+               b = node(2, "s3cret", a.features);
+  a.cluster_identity = 77;
+  b.cluster_identity = 88;
+  SUBCASE("strangers are left to their link") {
+    Meeting meeting(a, b);
+    meeting.run(1);
+    REQUIRE(meeting.both_done());
+    CHECK(meeting.dialler.peer_cluster_identity() == 88);
+    CHECK(meeting.dialled.peer_cluster_identity() == 77);
+  }
+  SUBCASE("a changed identity breaks the proof") {
+    Meeting meeting(a, b);
+    meeting.dialled.feed(meeting.dialler.take_output());
+    std::string welcome = meeting.dialled.take_output().substr(kFrameHeaderBytes);
+    char& identity = welcome[welcome.size() - sizeof(Sha256) - sizeof(Identity)];
+    REQUIRE(identity == 88);
+    identity = 77;
+    meeting.dialler.feed(sealed(FrameType::kWelcome, welcome));
+    CHECK(both_refused(meeting, Refusal::kWrongSecret, false));
+  }
+  SUBCASE("an older dialler is told none, and is refused if it is a stranger") {
+    a.features = kFeatureIdentity;
+    Meeting strangers(a, b);
+    CHECK(both_refused(strangers, Refusal::kStranger, true));
+    a.cluster_identity = 88;
+    Meeting meeting(a, b);
+    meeting.run();
+    REQUIRE(meeting.both_done());
+    CHECK(meeting.dialler.peer_cluster_identity() == 0);
+  }
+}
 
 TEST_CASE("handshake: versions") {
   const auto meet = [](std::string_view versions, const std::string& more = {}) {

@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "replica/consensus/forks.h"
 #include "tests/support/core_fixture.h"
 
 namespace holdfast::log_tail_test {
@@ -190,6 +191,39 @@ TEST_CASE("log tail: where two logs part is found by epochs") {
   CHECK(a.tail.common_end({{2, 6, 0}, {{1, 5}}}) == 3);
   CHECK(a.tail.common_end({{4, 6, 0}, {{1, 2}}}) == 2);
   CHECK(a.tail.common_end({{4, 6, 0}, {}}) == 0);
+}
+
+TEST_CASE("forks: what a summary proves to be absent") {
+  const LogSummary log{{7, 30, 1}, {{3, 10}, {5, 20}}};
+  CHECK_FALSE(lacks_entry({}, {}));
+  CHECK_FALSE(lacks_entry(log, log.last));
+  CHECK(lacks_entry(log, {7, 30, 2}));
+  CHECK(lacks_entry(log, {7, 31, 1}));
+  CHECK_FALSE(lacks_entry(log, {7, 21, 0}));
+  CHECK_FALSE(lacks_entry(log, {5, 20, 0}));
+  CHECK(lacks_entry(log, {5, 21, 0}));
+  CHECK(lacks_entry(log, {3, 11, 0}));
+  CHECK(lacks_entry(log, {4, 10, 0}));
+  CHECK_FALSE(lacks_entry(log, {2, 4, 0}));  // The summary may have dropped that epoch.
+}
+
+TEST_CASE("forks: a commit that cannot be of this log") {
+  Tail t;
+  t.append(1, 3);
+  t.append(3, 3);
+  const auto forked = [&t](const LogPosition& at) { return has_forked(t.tail, t.tail.last(), at); };
+  CHECK_FALSE(forked({}));
+  for (Seq seq = 1; seq <= 6; ++seq) {
+    LogPosition at = t.tail.position(seq).value();
+    CHECK_FALSE(forked(at));
+    at.crc ^= 1;  // The epoch's number was used twice.
+    CHECK(forked(at));
+  }
+  CHECK(forked({1, 4, 0}));
+  CHECK(forked({2, 9, 0}));
+  CHECK_FALSE(forked({3, 9, 0}));
+  // Entries that are not committed may still give way.
+  CHECK_FALSE(has_forked(t.tail, t.tail.position(3).value(), {2, 5, 0}));
 }
 
 }  // namespace holdfast::log_tail_test

@@ -192,14 +192,14 @@ TEST_CASE("parts: a low limit neither refuses a settlement nor lets in what an o
     ClusterLinks links;
     links.send = [](NodeId, const ShardStep&) { return true; };
     StepSender sender(shard, links);
-    const auto run = [&pledge](auto, BranchWork& work, auto) {
+    const auto run = [&pledge](auto, auto&, BranchWork& work, auto) {
       work.effects = pledge.effects;
       return std::string();
     };
-    const auto fetch = [](auto, const auto&) { return size_t{0}; };
+    const auto prepare = [](auto, auto&) { return true; };
     Participant participant(
         store.reactor, shard, sender,
-        {fetch, run, [](SlotId) { return true; }, [](BranchWork&) {}, [] {}, {}});
+        {prepare, run, [](SlotId) { return true; }, [](BranchWork&) {}, [] {}, {}});
     const AttemptId attempt{7, {1, 1}};
     const auto receive = [&](ShardStep::Body body) {
       ShardStep step{attempt, shard.id(), std::move(body)};

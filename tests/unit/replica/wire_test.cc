@@ -129,7 +129,8 @@ std::vector<MessageBody> examples() {
           Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}},
           TransactionStep{std::make_shared<const std::string>("step")},
           Evict{3, 300},
-          StoreIs{StoreFormat::kOf02, true}};
+          StoreIs{StoreFormat::kOf02, true},
+          CommitIs{at, CommitIs::kLost}};
 }
 
 }  // namespace
@@ -219,6 +220,8 @@ TEST_CASE("wire: the bytes of every message") {
       "03ac02",
       "480138000200000088776655443322110300000000000000050000005b89ce88"
       "0401",
+      "48013900080000008877665544332211030000000000000005000000a57ad12c"
+      "02ac02efbeadde03",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);
@@ -227,6 +230,12 @@ TEST_CASE("wire: the bytes of every message") {
     REQUIRE(bodies[i].index() == i);
     CHECK(hex(bytes_of(message_of(bodies[i]))) == pinned[i]);
   }
+}
+
+TEST_CASE("wire: StoreIs has its identity behind the fields that 0.2.0 knows") {
+  const StoreIs store{
+      .format = StoreFormat::kOf03, .has_data = true, .founds = true, .identity = 0xc0ffee};
+  CHECK(hex(bytes_of(message_of(store)).substr(kFrameHeaderBytes)) == "050aeeffc00000000000");
 }
 
 TEST_CASE("wire: random messages come back as they were, in any pieces") {

@@ -28,6 +28,16 @@ app.kubernetes.io/name: holdfast
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/* This is not empty if the image's tag names a release before 0.3.0. */}}
+{{- define "holdfast.before03" -}}
+{{ regexFind "^v?0\\.[12]\\b" (toString .Values.image.tag) }}
+{{- end }}
+
+{{/* This is not empty if tools are to check the names in the pods' certificates. */}}
+{{- define "holdfast.checksNames" -}}
+{{ regexFind "(?i)^(yes|true|on)$" (get (include "holdfast.settings" . | fromJson) "tls.check_names") }}
+{{- end }}
+
 {{/* (list ROOT STATEFULSET COUNT): its pods in the form of cluster.members. */}}
 {{- define "holdfast.members" -}}
 {{- $members := list }}

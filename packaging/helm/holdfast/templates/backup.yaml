@@ -41,10 +41,14 @@ spec:
             - {{ include "holdfast.text" $backup.to | quote }}
             - --follow
             - --prune={{ $backup.keep | default "7d" }}
-            - --host={{ $name }}-1.{{ include "holdfast.domain" . }}
+            {{- /* Programs before 0.3.0 take only one host. */}}
+            {{- $old := ne (include "holdfast.before03" .) "" }}
+            {{- range $i := until (min (ternary 1 3 $old) .Values.replicas | int) }}
+            - --host={{ $name }}-{{ add1 $i }}.{{ include "holdfast.domain" $ }}
+            {{- end }}
             {{- if .Values.tlsSecret }}
             - --cacert=/tls/ca.crt
-            {{- if regexMatch "(?i)^(yes|true|on)$" (get (include "holdfast.settings" . | fromJson) "tls.check_names") }}
+            {{- if include "holdfast.checksNames" . }}
             - --check-names
             {{- end }}
             {{- end }}

@@ -72,6 +72,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ORDINAL
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            {{- if not (include "holdfast.before03" .) }}
+            {{- /* An old program under another tag ignores a variable, but would refuse an argument. */}}
+            - {name: HOLDFAST_CLUSTER_FOUNDING, value: manual}
+            {{- end }}
             - name: HOLDFAST_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: link-secret}}
             - name: HOLDFAST_CLUSTER_PREVIOUS_SECRET

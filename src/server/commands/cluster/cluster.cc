@@ -262,7 +262,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     kClusterRows.help(cluster_help, "5.0.0"),
     kClusterRows.row("info", 2, kStale, {}, cluster_info, "3.0.0", "O(1)",
                      "Returns information about the state of a node."),
-    kClusterRows.row("keyslot", 3, kStale, {}, keyslot, "3.0.0",
+    kClusterRows.row("keyslot", 3, kLoading | kStale, {}, keyslot, "3.0.0",
                      "O(N) where N is the number of bytes in the key",
                      "Returns the hash slot for a key.", "key"),
     kClusterRows.row("links", 2, kStale, {}, links, "7.0.0",

@@ -187,9 +187,11 @@ void add_member(CommandContext& c) {
       if (there) return c.fail(name + " is a member already");
     }
   }
-  if (!link.up) return c.fail(name + " is not connected");
-  if (!link.may_join) {
-    return c.fail(name + " may have another group's data: start it empty, and try again");
+  if (!link.up && !link.is_stranger) return c.fail(name + " is not connected");
+  if (!link.up || !link.may_join) {
+    return c.fail(name +
+                  " may have another group's data: check its address and its data.dir. If that "
+                  "data is not needed, start it with a new directory, and try again");
   }
   to.learners.push_back(link.member);
   shard_change(c, *core, to);
@@ -217,6 +219,24 @@ void remove_member(CommandContext& c) {
   std::erase(to.voters, found.front());
   std::erase(to.learners, found.front());
   shard_change(c, *core, to);
+}
+
+// SHARD FOUND
+void shard_found(CommandContext& c) {
+  constexpr int64_t kPatienceMs = 3000;
+  const ServerHooks& hooks = c.server.hooks();
+  const auto has_begun = [&hooks] { return !hooks.belonging().is_nobody; };
+  if (has_begun()) return c.reply.integer(0);
+  hooks.order_founding();
+  const auto begun = [has_begun](ReplyWriter& reply) {
+    if (has_begun()) reply.integer(1);
+    return has_begun();
+  };
+  session_of(c).wait_until(BlockReason::kSleep, begun, kPatienceMs, [](ReplyWriter& reply) {
+    reply.error(
+        "TRYAGAIN nothing is founded unless all the first nodes run and are empty: see holdfast "
+        "status");
+  });
 }
 
 // --- SHARD UPGRADE FINISH ---
@@ -328,9 +348,11 @@ constexpr CommandSpec kShardRows[] = {
                  "[ON]"),
     kClusterRows.row("upgrade", 3, kOperatorChange & ~kLoading, {}, shard_upgrade, "0.2.0",
                      "O(N) where N is the number of nodes",
-                     "Switches on all that waits for the end of an upgrade. No earlier release can "
-                     "open the data afterwards.",
+                     "Switches on all that waits for the end of an upgrade. No release before "
+                     "0.3.0 can open the data afterwards.",
                      "FINISH"),
+    kClusterRows.row("found", 2, kOperatorChange & ~kLoading, {}, shard_found, "0.3.0", "O(1)",
+                     "Begins a new group or cluster, if all its first nodes are empty."),
     operator_help(),
 };
 

@@ -2,6 +2,8 @@
 #include <string>
 #include <vector>
 
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "options/option_kinds.h"
 #include "replica/devices/volume.h"
 #include "replica/devices/volume_size.h"
@@ -11,6 +13,7 @@
 #include "server/commands/cluster/device_rows.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/request/needs.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -106,6 +109,17 @@ bool may_use(CommandContext& c, Volume& volume) {
       c, "FENCED the volume was opened since: the number is " + std::to_string(volume.fence()));
 }
 
+void volume_needs(Needs& n) {
+  const auto is = [&n](std::string_view name) { return equals_ignoring_case(n.args[1], name); };
+  Volume* volume = n.volumes == nullptr ? nullptr : n.volumes->find(n.args[2]);
+  uint64_t offset = 0, size = n.args[4].size();
+  if (volume == nullptr || parse_number(n.args[3], &offset) != std::errc()) return;
+  if (!is("write") && parse_number(n.args[4], &size) != std::errc()) return;
+  if (offset > volume->bytes() || size > volume->bytes() - offset) return;
+  if (size > (is("zero") ? UINT32_MAX : Volume::kMostAtOnce)) return;
+  n.blocks = std::bind_front(&Volume::prepare, volume, offset, size, !is("read"));
+}
+
 // VOLUME READ name offset size [FENCE number]
 void volume_read(CommandContext& c) {
   Volume* volume = named_volume(c);
@@ -151,16 +165,19 @@ constexpr CommandSpec kVolume[] = {
                "AGAIN, it fails if another client has opened the volume since.",
                "name opener [AGAIN]"),
     device_row("read", -5, kVolumeReads, volume_read, "O(N) where N is the number of bytes",
-               "Returns bytes of a volume.", "name offset size [FENCE number]"),
+               "Returns bytes of a volume.", "name offset size [FENCE number]")
+        .needing(volume_needs),
     device_row("resize", 4, kManagesDevices, resize, "O(1)",
                "Changes the size of a volume. NBD clients see the new size when they reconnect.",
                "name bytes"),
     device_row("write", 7, kVolumeChanges, write, "O(N) where N is the number of bytes",
                "Changes bytes of a volume, and returns when they are on stable media.",
-               "name offset bytes FENCE number"),
+               "name offset bytes FENCE number")
+        .needing(volume_needs),
     device_row("zero", 7, kVolumeChanges, zero, "O(N) where N is the number of bytes",
                "Makes bytes of a volume zero, and returns when that is on stable media.",
-               "name offset size FENCE number"),
+               "name offset size FENCE number")
+        .needing(volume_needs),
     device_help(),
 };
 

@@ -1,0 +1,86 @@
+// See identity_commands.h.
+#include "cli/init/identity_commands.h"
+
+#include "base/io/real_disk.h"
+#include "cli/tool_output.h"
+#include "cli/wait.h"
+#include "engine/rocks_store.h"
+#include "node/belonging/label.h"
+#include "node/config/config.h"
+#include "node/machine/machine_layout.h"
+
+namespace holdfast {
+namespace {
+
+// The store's lock is held meanwhile, because a running node would go on with its old identity.
+Status relabel_store(const Options& options, const std::string& name) {
+  RealDisk disk;
+  const std::string path = label_path(options.data_dir), copy = label_copy_path(options);
+  const Result<Label> old = Label::read(disk, path);
+  if (!old.ok()) return old.status();
+  if (old.value().identity == 0) {
+    return Status::not_found(
+        options.data_dir +
+        " has no label. If it is a store whose upgrade is not finished, keep the clone apart with "
+        "a cluster.secret of its own");
+  }
+  RocksStore rocks;
+  const auto log = disk.open(options.data_dir + "/wal", {.read_only = true, .exclusive = true});
+  Status status = disk.exists(options.data_dir + "/CURRENT")
+                      ? open_rocks_store(options.data_dir, &rocks)
+                      : log.status();
+  const Label label = old.value().cloned(name);
+  if (status.ok()) status = disk.replace_file(path, label.encode());
+  rocks.close();
+  if (status.ok() && !copy.empty() && disk.exists(copy)) {
+    status = disk.replace_file(copy, label.encode());
+  }
+  if (status.ok()) say("{} is now the store of {}.", options.data_dir, label.text());
+  return status;
+}
+
+}  // namespace
+
+ExitCode run_found(const FoundCommand& command) {
+  const auto order = [&command]() -> Result<RespValue> {
+    constexpr int kPatienceSeconds = 10;
+    const auto node = connect_to(command.server);
+    if (!node.ok()) return node.status();
+    node.value()->wait_up_to(kPatienceSeconds);
+    return node.value()->ask_ok({"SHARD", "FOUND"});
+  };
+  const Result<RespValue> reply =
+      Wait("the first nodes", {.seconds = command.seconds}).until(order);
+  if (reply.status().message().find("unknown subcommand") != std::string::npos) {
+    say("The node runs a release before 0.3.0, which needs no order to begin.");
+    return ExitCode::kOk;
+  }
+  if (!reply.ok()) return fail(ExitCode::kUnhealthy, reply.status().message());
+  say("{}", reply.value().number == 0 ? "The node belongs to a deployment already."
+                                      : "The node belongs to a deployment now.");
+  return ExitCode::kOk;
+}
+
+ExitCode run_relabel(const RelabelCommand& command) {
+  const Result<Config> config =
+      load_config(command.of.config_path, command.of.overrides, nullptr, holdfast_variables());
+  if (!config.ok()) return fail(ExitCode::kConfig, config.status().message());
+  // With another directory than the file's, the file's copy of the label may be the original's.
+  Options options = config.value().options;
+  const Result<Config> of_file = load_config(command.of.config_path, {}, nullptr, {});
+  if (of_file.ok() && of_file.value().options.data_dir != options.data_dir &&
+      of_file.value().options.cluster_label_copy == options.cluster_label_copy) {
+    options.cluster_label_copy.clear();
+  }
+  RealDisk disk;
+  const uint32_t processes = remembered_processes(disk, options.data_dir);
+  if (processes > 1) options.cluster_label_copy.clear();
+  for (const std::string& store : store_directories(options.data_dir, processes)) {
+    options.data_dir = store;
+    const Status status = relabel_store(options, command.name);
+    if (!status.ok()) return fail(ExitCode::kUnavailable, status.message());
+  }
+  return ExitCode::kOk;
+}
+
+}  // namespace holdfast

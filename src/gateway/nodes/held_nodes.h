@@ -1,0 +1,65 @@
+// HeldNodes: notices that a node has computed for cluster.busy_timeout_ms, so that it is about to
+// be replaced, and marks the calls that may be to blame. A mark matters only if its call is then
+// lost.
+//
+// No node says which request holds it, and it sends no reply until its turn ends. So all calls that
+// were under way when the hold began are suspects, except those that cannot take long.
+//
+// A node that is killed, frozen or cut off must not count as held. What shows a hold depends on
+// where the node is:
+// - In this process: the process has stood still, and has used the processor meanwhile.
+// - In a cluster with coordinators: is_busy() has been called all the time.
+// - Elsewhere: it answers on no connection, although its machine takes new ones. A frozen node
+//   looks the same, but is replaced much sooner.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/process.h"
+#include "gateway/nodes/backend.h"
+#include "resp/command_table.h"
+
+namespace holdfast {
+
+class HeldNodes {
+ public:
+  // The references outlive it. Without `usage`, a hold of this process is taken for a freeze.
+  HeldNodes(BackendContext& context, const CommandTable& commands,
+            std::function<ProcessUsage()> usage);
+
+  void is_busy(const std::string& address);
+  // Regularly, not within a callback of a backend. `told`: is_busy() tells of all other nodes.
+  void look(int64_t now_ns, bool told);
+  // After a long turn, the own node may close its connections before the next look().
+  void look_at_own_node(int64_t now_ns);
+
+ private:
+  struct Silence {
+    int64_t since_ns = 0;
+    int64_t busy_ns = 0;  // when it was last said to compute
+    std::unique_ptr<Backend> probe;
+    bool reached = false;  // by the last probe
+  };
+
+  int64_t limit_ns() const { return context_.options.cluster_busy_timeout_ms * kNsPerMs; }
+  double processor_seconds() const;
+  void note_silent_nodes(int64_t now_ns);
+  void probe(const std::string& address, Silence& silence, int64_t now_ns);
+  void blame(const std::function<bool(const Backend&)>& is_held, int64_t began_ns, bool is_sure);
+  bool may_take_long(const NodeCall& call) const;
+
+  BackendContext& context_;
+  const CommandTable& commands_;
+  const std::function<ProcessUsage()> usage_;
+  std::map<std::string, Silence> silent_;  // by address
+  int64_t looked_ns_;
+  double looked_seconds_ = 0;  // of processor time, at looked_ns_
+};
+
+}  // namespace holdfast
