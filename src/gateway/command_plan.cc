@@ -59,8 +59,8 @@ constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
                              .writes = false};
 
 constexpr PlanRow kRows[] = {
-    {"mget", with(split(Merge::kGather, false), &CommandPlan::joins)},
-    {"mset", with(split(Merge::kOk, true, 2), &CommandPlan::joins)},
+    {"mget", as(Trait::kJoins, split(Merge::kGather, false))},
+    {"mset", as(Trait::kJoins, split(Merge::kOk, true, 2))},
     {"del", split(Merge::kSum, true)},
     {"unlink", split(Merge::kSum, true)},
     {"exists", split(Merge::kSum, false)},
@@ -71,7 +71,7 @@ constexpr PlanRow kRows[] = {
     {"ft._list", every_slot(Merge::kUnion, false)},
     {"ft.tagvals", every_slot(Merge::kUnion, false)},
 
-    {"dbsize", with(every_slot(Merge::kSum, false), &CommandPlan::asks_one)},
+    {"dbsize", as(Trait::kAsksOne, every_slot(Merge::kSum, false))},
     {"keys", every_slot(Merge::kConcat, false)},
     {"randomkey", every_slot(Merge::kRandom, false)},
     {"flushall", flushes()},
@@ -91,7 +91,7 @@ constexpr PlanRow kRows[] = {
     {"feed|create", every_slot(Merge::kOk, true)},
     {"feed|drop", every_slot(Merge::kSum, true)},
     {"feed|list", every_slot(Merge::kUnion, false)},
-    {"publish", {.route = CommandRoute::kAny, .publishes = true}},
+    {"publish", {.route = CommandRoute::kAny, .trait = Trait::kPublish}},
     {"spublish", {.route = CommandRoute::kChannel, .key = 1}},
     {"pubsub|channels", all(Merge::kUnion, false)},
     {"pubsub|shardchannels", all(Merge::kUnion, false)},
@@ -136,7 +136,7 @@ constexpr PlanRow kRows[] = {
     {"latency|reset", all(Merge::kSum, false)},
     {"latency|doctor", all(Merge::kTexts, false)},
     {"latency|graph", all(Merge::kTexts, false)},
-    {"migrate", {.route = CommandRoute::kKeys, .waits = true, .one_slot = true}},
+    {"migrate", {.route = CommandRoute::kKeys, .waits = true, .trait = Trait::kOneSlot}},
 };
 
 // A subcommand goes by the name of its container.
@@ -220,23 +220,23 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
 // Sets what follows from the rest.
 void complete(const Command& command, CommandPlan& plan) {
   const bool is_here = plan.route == CommandRoute::kHere;
-  plan.describes_cluster = is_one_of(command, {"cluster", "asking"});
-  plan.counts_subscribers = is_one_of(command, {"pubsub"});
+  const bool describes_cluster = is_one_of(command, {"cluster", "asking"});
+  if (describes_cluster) plan.trait = Trait::kDescribesCluster;
+  if (is_one_of(command, {"pubsub"})) plan.trait = Trait::kCountsSubscribers;
   plan.needs_shape = plan.needs_shape || (!is_here && plan.route != CommandRoute::kExec) ||
-                     plan.every_slot || plan.describes_cluster;
+                     plan.every_slot || describes_cluster;
   plan.needs_map = plan.needs_map || plan.route == CommandRoute::kKeys ||
                    plan.route == CommandRoute::kSplit ||
                    (plan.route == CommandRoute::kOneKey && command.has(kReachesOut));
   // No node sees these commands, and they tell of more than the client's own connection.
   const bool tells_of_server =
-      plan.describes_cluster ||
-      (command.spec.handler.on_client != nullptr && plan.here == nullptr &&
-       (command.spec.categories & (kCatConnection | kCatTransaction)) == 0);
+      describes_cluster || (command.spec.handler.on_client != nullptr && plan.here == nullptr &&
+                            (command.spec.categories & (kCatConnection | kCatTransaction)) == 0);
   // Paused nodes would not answer whether a user may end the pause. They check it when they get it.
   plan.needs_permission = is_here && !plan.urgent &&
                           (plan.needs_permission || tells_of_server || command.has(kAdmin) ||
                            command.has(kPubSub) || (command.spec.categories & kCatDangerous) != 0);
-  plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || plan.describes_cluster ||
+  plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || describes_cluster ||
                     (is_here && plan.here != nullptr);
 }
 

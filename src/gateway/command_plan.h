@@ -63,6 +63,21 @@ enum class Merge : uint8_t {
 // How the first argument of a command names a script. SCRIPT LOAD has its text in the second.
 enum class ScriptUse : uint8_t { kNone, kText, kBySha, kFunction, kLoads };
 
+// What sets a few commands apart from the others on their route.
+enum class Trait : uint8_t {
+  kNone,
+  kAsksOne,  // Where requests may span shards, one node answers for all slots.
+  kOneSlot,  // Its keys must have one slot, even where requests may span shards.
+  kJoins,    // Several of them can go as one, with all their arguments.
+  kPublish,
+  kCountsSubscribers,
+  kSelect,
+  kMulti,
+  kChangesTracking,
+  kDescribesCluster,
+  kReadsMap,  // Any node can answer it in place of a coordinator.
+};
+
 struct CommandPlan {
   using Handler = Async<> (*)(GatewaySession&, ClientRequest&);
 
@@ -77,17 +92,8 @@ struct CommandPlan {
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // a node can run it in a transaction; otherwise it runs after it
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
-  bool asks_one = false;    // every_slot: where requests may span shards, one node answers for all.
   bool repeatable = false;  // kAll: all primaries may be asked again if they change meanwhile
-  bool one_slot = false;    // Its keys must have one slot, even where requests may span shards.
-  bool joins = false;       // kSplit: several of them can go as one, with all their arguments.
-  bool publishes = false;   // It is PUBLISH.
-  bool counts_subscribers = false;
-  bool selects = false;     // It is SELECT.
-  bool sets_state = false;  // The commands behind it depend on it.
-  bool changes_tracking = false;
-  bool describes_cluster = false;
-  bool reads_map = false;  // see NodeCall
+  Trait trait = Trait::kNone;
   ScriptUse script = ScriptUse::kNone;
   // What becomes of it depends on whether one server or a cluster is behind the gateway, and on
   // whether that lets requests span shards.

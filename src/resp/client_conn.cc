@@ -45,7 +45,11 @@ void ClientConn::count_memory() {
   ClientMemory::Amount now;
   const size_t borrowed = query_buffer_capacity() - buffer_.capacity();  // all clients' buffer
   if (!closing_) now = {buffer_memory() - borrowed + state_memory(), output.shared_bytes()};
-  if (is_flood(now.all)) now.flood = now.all - now.shared;
+  if (now.all >= ClientMemory::kBehindBytes && clients_.memory().has_own_limit(client_class())) {
+    now.apart = now.all - now.shared;
+  } else if (is_flood(now.all)) {
+    now.flood = now.all - now.shared;
+  }
   clients_.memory().count(&counted_, now);
 }
 

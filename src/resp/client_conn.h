@@ -81,7 +81,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
 
   void count_memory() final;
   uint64_t counted_memory() const final { return counted_.all; }
-  bool flooded() const final { return is_flood(counted_.all); }
+  bool flooded() const final { return counted_.apart == 0 && is_flood(counted_.all); }
   int64_t silent_ms(int64_t now_ms) final;
   bool may_be_evicted() const final { return !settings.no_evict; }
   void evict(std::string_view reason) final;

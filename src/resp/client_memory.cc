@@ -20,6 +20,19 @@ bool is_flooded_subscriber(const ClientMemory::Client* client) {
 
 }  // namespace
 
+// Only a raised limit counts, because an operator who lowers one wants clients to take less memory.
+// Every stock redis.conf has "normal 0 0 0", so that is no more a choice than our own default is.
+bool ClientMemory::has_own_limit(ClientClass of) const {
+  static const auto defaults = Options().resp_output_limits;
+  const OutputLimit& limit = options_.resp_output_limits[static_cast<size_t>(of)];
+  if (limit.hard_bytes == 0) return of != ClientClass::kNormal;
+  const OutputLimit& usual = defaults[static_cast<size_t>(of)];
+  if (limit.hard_bytes != usual.hard_bytes) return limit.hard_bytes > usual.hard_bytes;
+  if (usual.soft_bytes == 0) return false;
+  return limit.soft_bytes == 0 || limit.soft_bytes > usual.soft_bytes ||
+         limit.soft_seconds > usual.soft_seconds;
+}
+
 void ClientMemory::count_all() {
   largest_ = 0;
   for (const auto& [id, client] : clients_) client->count_memory();
@@ -51,7 +64,8 @@ void ClientMemory::relieve() {
     count_all();
     const std::vector<Client*> large = largest_first();
     if (strict()) close_largest(large);
-    close_silent(large);
+    has_unused_ = !strict() && used_ && used_() < options_.memory_limit;
+    if (!has_unused_) close_silent(large);
     slows_publishers_ = std::ranges::any_of(large, is_flooded_subscriber);
     rests_ = sum_.all > limit();
     if (rests_) reactor_.run_after(kRestMs, lifetime_.guard([this] { rests_ = false; }));
@@ -93,7 +107,8 @@ void ClientMemory::close_silent(const std::vector<Client*>& large) {
   const int64_t now_ms = reactor_.clock().wall_ms();
   for (Client* client : large) {
     if (!crowded()) return;
-    if (client->carries_others() || client->silent_ms(now_ms) <= patience_ms(*client)) continue;
+    if (client->carries_others() || has_own_limit(client->client_class())) continue;
+    if (client->silent_ms(now_ms) <= patience_ms(*client)) continue;
     const bool was_largest = !client->flooded() && client->counted_memory() >= largest_;
     client->evict("it has stopped reading, and clients take too much memory");
     if (was_largest) count_all();

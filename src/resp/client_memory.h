@@ -13,13 +13,19 @@
 // stop its requests does not help. So when such clients have twice the share, publishers are
 // slowed, and the more they have, the sooner one counts as having stopped.
 //
+// No client is closed and no publisher is slowed while the whole process is below memory.limit.
+// A client whose class has an output limit of the operator's choice is held to that limit instead,
+// and takes nothing from the share of the others.
+//
 // Threads: the reactor's only.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/held_memory.h"
@@ -38,6 +44,7 @@ class ClientMemory {
     uint64_t all = 0;
     uint64_t shared = 0;  // of those: large values and messages, which others may hold too
     uint64_t flood = 0;   // if the client is flooded: all that is not shared
+    uint64_t apart = 0;   // the same, if its class has its own limit
   };
   class Client {
    public:
@@ -61,6 +68,10 @@ class ClientMemory {
   // All references outlive the object.
   ClientMemory(Reactor& reactor, const Options& options) : reactor_(reactor), options_(options) {}
 
+  // `used` tells the memory of the whole process. Without it, the process counts as full.
+  void measure_with(std::function<uint64_t()> used) { used_ = std::move(used); }
+  bool has_own_limit(ClientClass of) const;
+
   void add(uint64_t id, Client& client) { clients_.emplace(id, &client); }
   void remove(uint64_t id, Amount counted) {
     count(&counted, {});
@@ -71,14 +82,17 @@ class ClientMemory {
     sum_.all += now.all - counted->all;
     sum_.shared += now.shared - counted->shared;
     sum_.flood += now.flood - counted->flood;
-    largest_ = std::max(largest_, now.all - now.shared - now.flood);
+    sum_.apart += now.apart - counted->apart;
+    largest_ = std::max(largest_, now.all - now.shared - now.flood - now.apart);
     *counted = now;
   }
   void count_all();
   // What only the clients hold, each with its connection.
   uint64_t own_bytes() const;
 
-  bool crowded() const { return sum_.all - sum_.shared + messages() > limit() + largest_; }
+  bool crowded() const {
+    return sum_.all - sum_.shared - sum_.apart + messages() > limit() + largest_;
+  }
   // Whether the replies of a client that does not read may pile up further. `sends_on`: it cannot
   // begin to read before the server has taken more of its requests.
   bool may_grow(uint64_t client, bool sends_on, int64_t now_ms);
@@ -103,8 +117,13 @@ class ClientMemory {
     const uint64_t limit = options_.memory_limit;
     return limit == 0 ? INT64_MAX : std::max(limit / kShareOfLimit, kLeastBytes);
   }
-  static uint64_t messages() { return HeldMemory::total(HeldMemory::kMessage); }
-  bool floods(uint64_t shares) const { return (sum_.flood + messages()) / shares > limit(); }
+  uint64_t messages() const {
+    const uint64_t bytes = HeldMemory::total(HeldMemory::kMessage);
+    return bytes == 0 || has_own_limit(ClientClass::kPubSub) ? 0 : bytes;
+  }
+  bool floods(uint64_t shares) const {
+    return !has_unused_ && (sum_.flood + messages()) / shares > limit();
+  }
   int64_t patience_ms(const Client& client) const;
   void relieve();
   std::vector<Client*> largest_first() const;
@@ -113,13 +132,15 @@ class ClientMemory {
 
   Reactor& reactor_;
   const Options& options_;
+  std::function<uint64_t()> used_;
   std::map<uint64_t, Client*> clients_;
   Amount sum_;
   uint64_t largest_ = 0;  // since count_all()
   uint64_t sender_ = 0;   // whose turn it is to send its whole pipeline
   int64_t sent_ms_ = 0;   // when it last used that turn
   bool slows_publishers_ = false;
-  bool rests_ = false;  // between two looks at all clients
+  bool rests_ = false;       // between two looks at all clients
+  bool has_unused_ = false;  // At the last look, the process was below memory.limit.
   std::vector<uint64_t> waiting_;
   Lifetime lifetime_;
 };

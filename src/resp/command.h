@@ -18,6 +18,7 @@ namespace holdfast {
 
 class Call;
 class CommandContext;
+class Needs;
 
 // What carries a command out: with data, or with nothing but who calls.
 struct Handler {
@@ -73,6 +74,9 @@ enum CommandFlag : uint32_t {
   kWhileSubscribed = 1 << 27,
   kOnShared = 1 << 28,    // runs on the shard of kSharedSlot; COMMAND does not tell of it
   kReachesOut = 1 << 29,  // see uses_unnamed_keys(); nor of this one
+  // kFillsDevice and kUsesPages are derived from a command's row, and are only in Command::flags.
+  kFillsDevice = 1 << 30,  // refused when the device is full
+  kUsesPages = 1U << 31,   // it may go into the pages of a list or stream
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,
@@ -177,6 +181,14 @@ struct CommandSpec {
   std::string_view syntax = {};  // Redis's notation: "key value [NX | XX] [EX seconds]"
   std::span<const CommandSpec> subcommands = {};
   std::span<const OptionArguments> options = {};  // where keys are found by a word
+  // Adds what the command needs beyond the values of its keys (server/request/needs.h).
+  void (*needs)(Needs&) = nullptr;
+
+  constexpr CommandSpec needing(void (*function)(Needs&)) const {
+    CommandSpec row = *this;
+    row.needs = function;
+    return row;
+  }
 };
 
 // A row as the server uses it: the specification and its full name.
@@ -184,6 +196,7 @@ struct Command {
   explicit Command(const CommandSpec& s, const Command* container);
 
   const CommandSpec& spec;
+  const uint32_t flags;   // CommandFlag
   uint32_t id = 0;        // its number in the table, given by the table: for sets of commands
   std::string full_name;  // "config|get"
   // It needs the values of its keys, not only to know that they are there. (SET asks for itself.)
@@ -192,9 +205,6 @@ struct Command {
   const bool reads_length;
   // The command may go through all pages of a list or stream.
   const bool walks_pages;
-  // The command moves an element between lists. A full device allows that, so that workers can
-  // drain a queue.
-  const bool only_moves;
   const bool audited;  // each call goes to the log (audit.h)
   std::vector<std::unique_ptr<Command>> subcommands;
 
@@ -203,7 +213,7 @@ struct Command {
   const Command* called(std::span<const std::string_view> args) const {
     return subcommands.empty() || args.size() < 2 ? this : subcommand(args[1]);
   }
-  bool has(CommandFlag flag) const { return (spec.flags & flag) != 0; }
+  bool has(CommandFlag flag) const { return (flags & flag) != 0; }
   bool on_device() const { return (spec.flags & (kOnWal | kOnVolume)) != 0; }
   // The command names no keys, and is about the caller's whole database, or all databases.
   bool on_all_keys() const {

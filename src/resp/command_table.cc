@@ -111,20 +111,32 @@ bool is_one_of(std::string_view name, std::initializer_list<std::string_view> na
   return std::ranges::find(names, name) != names.end();
 }
 
+bool may_walk_pages(const CommandSpec& spec) {
+  return is_one_of(spec.name, {"lrange", "lrem", "lpos", "linsert", "xrange", "xrevrange", "sort",
+                               "sort_ro", "dump", "copy", "move", "rename", "renamenx"});
+}
+
+// A full device allows a move between lists, so that workers can drain a queue.
+uint32_t all_flags(const CommandSpec& spec) {
+  const bool only_moves = is_one_of(spec.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"});
+  uint32_t flags = spec.flags;
+  if ((flags & kDenyOom) != 0 && !only_moves) flags |= kFillsDevice;
+  if ((spec.categories & (kCatList | kCatStream)) != 0 || may_walk_pages(spec)) flags |= kUsesPages;
+  return flags;
+}
+
 }  // namespace
 
 Command::Command(const CommandSpec& s, const Command* container)
     : spec(s),
+      flags(all_flags(s)),
       full_name(container == nullptr ? std::string(s.name)
                                      : container->full_name + "|" + std::string(s.name)),
       reads_values(!is_one_of(s.name, {"set", "ttl", "pttl", "expiretime", "pexpiretime"}) &&
                    std::any_of(s.keys.begin(), s.keys.end(),
                                [&s](const KeySpec& key) { return needs_value(s, key); })),
       reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),
-      walks_pages(
-          is_one_of(s.name, {"lrange", "lrem", "lpos", "linsert", "xrange", "xrevrange", "sort",
-                             "sort_ro", "dump", "copy", "move", "rename", "renamenx"})),
-      only_moves(is_one_of(s.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"})),
+      walks_pages(may_walk_pages(s)),
       audited(std::ranges::count(kAudited, full_name) > 0) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));

@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <cctype>
+#include <deque>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "resp/command_table.h"
+#include "resp/protocol/parser.h"
 #include "script/lua_reply.h"
 #include "script/lua_sandbox.h"
 #include "script/lua_stack.h"
@@ -154,16 +156,16 @@ bool read_library_header(std::string_view code, std::string* name, std::string_v
     return false;
   }
   const size_t end = code.find('\n');
-  if (end == std::string_view::npos) {
+  std::vector<std::string_view> words;
+  std::deque<std::string> unquoted;
+  if (end == std::string_view::npos || !split_inline(code.substr(0, end), &words, &unquoted)) {
     *error = "ERR Invalid library metadata";
     return false;
   }
-  std::string_view line = code.substr(2, end - 2);
   *body = code.substr(end);
-  const std::string_view engine = next_word(&line, ' ');
+  const std::string_view engine = words[0].substr(2);
   std::optional<std::string_view> given;
-  while (!line.empty()) {
-    const std::string_view word = next_word(&line, ' ');
+  for (const std::string_view word : std::span(words).subspan(1)) {
     if (!lower_case(word.substr(0, 5)).starts_with("name=")) {
       *error = "ERR Invalid metadata value given: " + std::string(word);
       return false;
@@ -187,6 +189,12 @@ bool read_library_header(std::string_view code, std::string* name, std::string_v
     return true;
   }
   return false;
+}
+
+bool has_plain_header(const Library& library) {
+  std::string_view line = std::string_view(library.code).substr(0, library.code.find('\n'));
+  if (line.ends_with(' ')) line.remove_suffix(1);
+  return equals_ignoring_case(line, "#!lua name=" + library.name);
 }
 
 Functions::Functions(const ScriptLimits& limits, const Keyspace& keyspace)

@@ -98,8 +98,11 @@ class Functions {
   uint64_t version_ = 0;  // of the keyspace's libraries that are compiled
 };
 
-// The name out of a library's first line; false with the reason, an error line.
+// The name out of a library's first line, whose words are separated and quoted like those of an
+// inline request. False with the reason, an error line.
 bool read_library_header(std::string_view code, std::string* name, std::string_view* body,
                          std::string* error);
+// Whether that line has neither quotes nor further blanks, so that releases before 0.3.0 read it.
+bool has_plain_header(const Library& library);
 
 }  // namespace holdfast

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,6 +22,7 @@ struct ScriptLimits {
   const Options& options;
   uint64_t most_bytes;  // that one script may keep
   Allowance::Spare spare_memory;
+  std::function<uint64_t()> used_memory = {};  // by the whole process; empty if it is unknown
 };
 
 // Serves one run of a script.

@@ -198,7 +198,7 @@ int guarded_encode(lua_State* lua) {
 }
 
 int guarded_decode(lua_State* lua) {
-  if (lua_isstring(lua, 1) != 0 && lua_objlen(lua, 1) > kMostJsonText) {
+  if (text_at(lua, 1).size() > kMostJsonText) {
     return luaL_error(lua, "the text is too long");
   }
   const bool marks = has_mark(lua, lua_upvalueindex(1), kMarksArrays);

@@ -20,6 +20,7 @@ namespace {
 constexpr size_t kMostPatternParts = 10'000;  // about 1 MB of stack
 
 void check_pattern(lua_State* lua) {
+  note_work(lua, lua_objlen(lua, 1));
   const std::string_view pattern = text_argument(lua, 2);
   if (pattern.size() <= kMostPatternParts) return;
   const auto parts = std::ranges::count_if(pattern, [](char c) {
@@ -34,6 +35,7 @@ struct StringFunctions {
 } g_string;
 
 int guarded_find(lua_State* lua) {
+  note_work(lua, lua_objlen(lua, 1));
   if (lua_toboolean(lua, 4) == 0) check_pattern(lua);
   return g_string.find(lua);
 }

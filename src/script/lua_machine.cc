@@ -51,7 +51,7 @@ class ReplyTaken {
   const uint64_t start_;
 };
 
-constexpr int kHookInstructions = 1000;  // Each may be a slow call of a library.
+constexpr int kHookInstructions = 1000;  // or fewer: see note_work()
 constexpr int kRunsPerCollection = 50;
 constexpr size_t kNumberBytes = kMaxDoubleText;
 
@@ -246,6 +246,7 @@ void LuaMachine::hook(lua_State* lua, lua_Debug*) {
   push_registered(lua, &g_machine_key);
   auto* machine = static_cast<LuaMachine*>(lua_touserdata(lua, -1));
   lua_pop(lua, 1);
+  lua_sethook(lua, hook, LUA_MASKCOUNT, kHookInstructions);
   machine->interrupt(lua);
 }
 

@@ -7,10 +7,19 @@
 
 namespace holdfast {
 
+// The hook that watches a script's time counts instructions, and one instruction can work on
+// megabytes. So the hook runs right after each that reads or makes a long string.
+inline void note_work(lua_State* lua, size_t bytes) {
+  constexpr size_t kLongBytes = 32 << 10;
+  if (bytes >= kLongBytes) [[unlikely]]
+    lua_sethook(lua, lua_gethook(lua), LUA_MASKCOUNT, 1);
+}
+
 // The string or number at `index`, valid while it is on the stack. Of other values data() is null.
 inline std::string_view text_at(lua_State* lua, int index) {
   size_t size = 0;
   const char* text = lua_tolstring(lua, index, &size);
+  note_work(lua, size);
   return {text, size};
 }
 
@@ -18,6 +27,7 @@ inline std::string_view text_at(lua_State* lua, int index) {
 inline std::string_view text_argument(lua_State* lua, int index) {
   size_t size = 0;
   const char* text = luaL_checklstring(lua, index, &size);
+  note_work(lua, size);
   return {text, size};
 }
 

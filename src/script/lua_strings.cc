@@ -59,6 +59,7 @@ StringTable& string_table(lua_State* lua) {
 InternedString* intern_string(lua_State* lua, const char* bytes, size_t size) {
   constexpr size_t kHashedWhole = 31;  // by Lua itself
   if (size <= kHashedWhole) return packaged_intern(lua, bytes, size);
+  note_work(lua, size);
   const StringTable& table = string_table(lua);
   const auto hash = static_cast<uint32_t>(XXH3_64bits(bytes, size));
   for (InternedString* known = table.chain_of(hash); known != nullptr; known = known->next) {

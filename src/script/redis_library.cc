@@ -56,7 +56,7 @@ int log(lua_State* lua) {
   }
   const auto level = static_cast<int>(lua_tonumber(lua, 1));
   if (level < kDebug || level > kWarning) return raise_error(lua, "Invalid debug level.");
-  constexpr size_t kMostLineBytes = 4096;
+  constexpr size_t kMostLineBytes = 1 << 20;
   std::string text;
   for (int i = 2; i <= count && text.size() < kMostLineBytes; ++i) {
     const std::string_view part = text_at(lua, i);

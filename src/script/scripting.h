@@ -31,6 +31,9 @@ class Scripting {
     return found == functions_.end() ? nullptr : &found->second;
   }
   void forget(const Keyspace& of) { functions_.erase(&of); }
+  void give_memory_back() {
+    if (scripts_ != nullptr && running == nullptr) scripts_->give_memory_back();
+  }
 
   // The runs themselves keep these up to date.
   ScriptRun* running = nullptr;

@@ -1,10 +1,14 @@
 // See scripts.h.
 #include "script/scripts.h"
 
+#include <algorithm>
 #include <charconv>
+#include <deque>
 #include <lua.hpp>
+#include <vector>
 
 #include "base/assert.h"
+#include "resp/protocol/parser.h"
 #include "script/declared_keys.h"
 #include "script/redis_library.h"
 
@@ -54,14 +58,17 @@ bool read_script_header(std::string_view text, ScriptHeader* header, std::string
   }
   header->flags = 0;
   header->body = text.substr(end);
-  std::string_view line = text.substr(0, end);
-  header->engine = next_word(&line, ' ');
-  if (header->engine != "#!lua") {
-    *error = "ERR Unexpected engine in script shebang: " + std::string(header->engine);
+  std::vector<std::string_view> words;
+  std::deque<std::string> unquoted;
+  if (!split_inline(text.substr(0, end), &words, &unquoted)) {
+    *error = "ERR Invalid engine in script shebang";
     return false;
   }
-  while (!line.empty()) {
-    const std::string_view option = next_word(&line, ' ');
+  if (words[0] != "#!lua") {
+    *error = "ERR Unexpected engine in script shebang: " + std::string(words[0]);
+    return false;
+  }
+  for (const std::string_view option : std::span(words).subspan(1)) {
     if (!option.starts_with("flags=")) {
       *error = "ERR Unknown lua shebang option: " + std::string(option);
       return false;
@@ -111,14 +118,12 @@ const Script* Scripts::load(std::string_view text, std::string* error) {
     return nullptr;
   }
   Script script{luaL_ref(lua, LUA_REGISTRYINDEX), header.flags, to_hex(sha), std::string(text)};
-  while (evictable_.size() >= kMaxEvictable ||
-         (!evictable_.empty() && evictable_bytes_ + bytes_of(script) > kMaxEvictableBytes)) {
-    evict_oldest();
-  }
+  if (evictable_.size() == kMaxEvictable) evict_oldest();
   const Script& kept = scripts_.emplace(sha, std::move(script)).first->second;
   script_bytes_ += bytes_of(kept);
   kept.place = evictable_.insert(evictable_.end(), sha);
   evictable_bytes_ += bytes_of(kept);
+  give_memory_back();
   return by_text_[kept.text] = &kept;
 }
 
@@ -129,6 +134,24 @@ void Scripts::pin(const Script& script) {
   evictable_bytes_ -= bytes_of(script);
 }
 
+void Scripts::give_memory_back() {
+  if (evictable_bytes_ <= kAlwaysKeptBytes) return;
+  const uint64_t limit = limits_.options.memory_limit;
+  if (limit == 0 || !limits_.used_memory) return shrink_to(limits_.spare_memory());
+  const uint64_t room = limit + evictable_bytes_;
+  shrink_to(room - std::min(room, limits_.used_memory()));
+}
+
+// Lua collects garbage only as scripts allocate, which they may never do again.
+void Scripts::shrink_to(uint64_t bytes) {
+  while (evictable_.size() > 1 && evictable_bytes_ > std::max(bytes, kAlwaysKeptBytes)) {
+    evict_oldest();
+  }
+  if (uncollected_bytes_ < std::max(script_bytes_ / 4, kAlwaysKeptBytes)) return;
+  uncollected_bytes_ = 0;
+  lua_gc(machine_->lua(), LUA_GCCOLLECT, 0);
+}
+
 // No script runs in this machine meanwhile, and a suspended one has a copy in its own.
 void Scripts::evict_oldest() {
   const auto oldest = scripts_.find(evictable_.front());
@@ -137,6 +160,7 @@ void Scripts::evict_oldest() {
   evictable_.pop_front();
   evictable_bytes_ -= bytes_of(script);
   script_bytes_ -= bytes_of(script);
+  uncollected_bytes_ += bytes_of(script);
   luaL_unref(machine_->lua(), LUA_REGISTRYINDEX, script.function);
   by_text_.erase(script.text);
   scripts_.erase(oldest);
@@ -150,7 +174,7 @@ void Scripts::flush() {
   by_text_.clear();
   scripts_.clear();
   evictable_.clear();
-  script_bytes_ = evictable_bytes_ = 0;
+  script_bytes_ = evictable_bytes_ = uncollected_bytes_ = 0;
   machine_ = make_machine(limits_);
   spares_.clear();
   ++flushes_;
@@ -166,6 +190,7 @@ void Scripts::run(const Script& script, const ScriptCall& call) {
     if (own == nullptr) own = spare.load(script.text, &error);
     if (own == nullptr) return call.reply.error(error);
     spare.touch(*own);
+    spare.shrink_to(kAlwaysKeptBytes);
     spare.run_here(*own, call);
   });
 }

@@ -37,20 +37,20 @@ struct Script {
   mutable std::optional<std::list<Sha1>::iterator> place = {};
 };
 
-// The first line of a script, "#!lua name=x flags=a,b", taken apart.
+// The first line of a script, "#!lua flags=a,b", taken apart. As in Redis, its words are
+// separated and quoted like those of an inline request.
 struct ScriptHeader {
   uint32_t flags = kScriptCompat;
-  std::string_view engine;
   std::string_view body;  // with the line's end, so that line numbers stay
-  size_t end = 0;
 };
 // Reads EVAL's header; false with the reason (an error line) if it makes no sense.
 bool read_script_header(std::string_view text, ScriptHeader* header, std::string* error);
 
 class Scripts {
  public:
-  // The bounds of the scripts that are not pinned. The newest stays however large it is.
-  static constexpr size_t kMaxEvictable = 500, kMaxEvictableBytes = 8 << 20;
+  // So many scripts that are not pinned can stay. Beyond kAlwaysKeptBytes, they stay only in memory
+  // that nothing else needs. The newest stays however large it is.
+  static constexpr size_t kMaxEvictable = 500, kAlwaysKeptBytes = 8 << 20;
 
   explicit Scripts(const ScriptLimits& limits);
 
@@ -65,6 +65,8 @@ class Scripts {
   const Script* load(std::string_view text, std::string* error);
   // Keeps the script until flush().
   void pin(const Script& script);
+  // Evicts scripts if memory is short. REQUIRES: none is running.
+  void give_memory_back();
   // Forgets all, with everything that scripts have left in memory.
   void flush();
   // Runs it as EVAL does.
@@ -84,6 +86,7 @@ class Scripts {
     }
   };
 
+  void shrink_to(uint64_t bytes);
   void evict_oldest();
   void touch(const Script& script);
   void run_here(const Script& script, ScriptCall call);
@@ -94,6 +97,7 @@ class Scripts {
   std::unordered_map<std::string_view, const Script*> by_text_;
   std::list<Sha1> evictable_;  // the least recently used first
   size_t script_bytes_ = 0, evictable_bytes_ = 0;
+  size_t uncollected_bytes_ = 0;  // of the scripts that were evicted
   Spares<Scripts> spares_;
   uint64_t flushes_ = 0;
 };

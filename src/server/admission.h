@@ -1,4 +1,5 @@
-// Admission: the order in which clients go on when there is more to do than the server can take.
+// Admission: whether there is room for a command, and the order in which clients go on when there
+// is more to do than the server can take.
 //
 // Overload has to end in the clients' sockets, before it makes a node look dead:
 //   A1  a turn runs commands for about kTurnNs, and then lets timers and other nodes be heard.
@@ -21,10 +22,13 @@
 
 #include "base/reactor/reactor.h"
 #include "replica/shards.h"
+#include "resp/protocol/errors.h"
 #include "server/memory_limit.h"
 #include "server/route.h"
 
 namespace holdfast {
+
+inline constexpr uint32_t kNeedsRoom = kDenyOom | kFillsDevice;
 
 class Admission {
  public:
@@ -62,6 +66,16 @@ class Admission {
   // Whether a command that may add data has to wait.
   bool lacks_memory(uint64_t client) const {
     return memory_.holds_up_writes() || (is_awaited(Wait::kMemory) && client != admitted_);
+  }
+  // Why a command with these flags is refused for lack of room; empty if it is not. All ways to run
+  // a command ask here. A caller that must not be stopped leaves out the flags of kNeedsRoom.
+  std::string_view refusal(Shard* shard, uint32_t flags) const {
+    if ((flags & kDenyOom) != 0 && memory_.out_of_memory()) return errors::kOutOfMemory;
+    if (shard == nullptr) return {};
+    if ((flags & kFillsDevice) != 0 && shard->engine().out_of_space()) return errors::kDeviceFull;
+    if ((flags & kWrite) == 0) return {};
+    if (shard->failed()) return errors::kLogFailed;
+    return shard->engine().removed() ? errors::kStoreRemoved : std::string_view();
   }
   // The client is blocked, with a request that was read at `since_ns`.
   void enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard = nullptr);

@@ -3,14 +3,16 @@
 
 #include "base/assert.h"
 #include "resp/command.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 namespace {
 
 // Whether there may be more in the key than before, or less of what a wait stands on. A stream has
-// readers that wait while it is there: what they do to their groups must not wake all the others.
-bool may_end_a_wait(EffectType type) {
-  switch (type) {
+// readers that wait while it is there: what they do to their groups must not wake all the others,
+// unless it leaves entries for them to claim.
+bool may_end_a_wait(const Effect& effect) {
+  switch (effect.type) {
     case EffectType::kRename:
     case EffectType::kPutValue:
     case EffectType::kPutString:
@@ -20,6 +22,8 @@ bool may_end_a_wait(EffectType type) {
     case EffectType::kStreamAdd:
     case EffectType::kStreamGroupDrop:
       return true;
+    case EffectType::kStreamClaim:
+      return claim_is_backdated(effect.value);
     default:
       return false;
   }
@@ -62,6 +66,7 @@ void BlockedKeys::add(Session& session, KeyWait& wait, int db,
 void BlockedKeys::remove(KeyWait& wait) {
   for (const Place& place : wait.places) leave(place);
   wait.places.clear();
+  drop_alarm(wait);
   if (wait.tag.given()) numbered_.erase({wait.tag.gateway, wait.tag.session, wait.tag.user});
   listen_if_needed();
 }
@@ -111,7 +116,7 @@ void BlockedKeys::after(Shard& shard, const Effect& effect, bool emptied) {
       key_changed(shard, effect, true);
       return;
     default:
-      if (emptied || may_end_a_wait(effect.type)) key_changed(shard, effect, emptied);
+      if (emptied || may_end_a_wait(effect)) key_changed(shard, effect, emptied);
   }
 }
 
@@ -124,6 +129,24 @@ void BlockedKeys::key_changed(Shard& shard, const Effect& effect, bool gone) {
 
 void BlockedKeys::look_again(const KeyWait& wait) {
   for (const Place& place : wait.places) mark_ready(*place.first);
+}
+
+void BlockedKeys::look_again_at(KeyWait& wait, int64_t at_ms) {
+  drop_alarm(wait);
+  wait.alarm = alarms_.emplace(at_ms, &wait);
+}
+
+void BlockedKeys::look_at_due(int64_t now_ms) {
+  while (!alarms_.empty() && alarms_.begin()->first <= now_ms) {
+    KeyWait& wait = *alarms_.begin()->second;
+    drop_alarm(wait);
+    look_again(wait);
+  }
+}
+
+void BlockedKeys::drop_alarm(KeyWait& wait) {
+  if (wait.alarm) alarms_.erase(*wait.alarm);
+  wait.alarm.reset();
 }
 
 void BlockedKeys::mark_ready(Registry::value_type& entry) {

@@ -18,6 +18,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -62,6 +63,8 @@ class BlockedKeys final : public ChangeListener {
   using Registry = KeyRegistry<Waiters>;
   using Place = std::pair<Registry::value_type*, std::list<Waiter>::iterator>;
 
+  using Alarms = std::multimap<int64_t, KeyWait*>;  // by wall time, in milliseconds
+
   // The shards outlive this.
   explicit BlockedKeys(Shards& shards) : shards_(shards) {}
   ~BlockedKeys() override { shards_.listen(kBlockedKeys, nullptr); }
@@ -79,6 +82,11 @@ class BlockedKeys final : public ChangeListener {
 
   // The wait was passed over, so its keys count as ready again.
   void look_again(const KeyWait& wait);
+  // The wait's keys count as ready at `at_ms`, which replaces any time that was set before. Time
+  // alone may bring what the wait is for.
+  void look_again_at(KeyWait& wait, int64_t at_ms);
+  // Marks the keys of the waits whose time has come as ready.
+  void look_at_due(int64_t now_ms);
   // Keys that were changed and may have what is waited for.
   bool any_ready() const { return !ready_.empty(); }
   // Begins to serve the key that has been ready for longest. REQUIRES: any_ready().
@@ -97,12 +105,14 @@ class BlockedKeys final : public ChangeListener {
   void mark_ready(Registry::value_type& entry);
   bool may_go_on(const Waiter& waiter, const RegisteredKey& key) const;
   void leave(const Place& place);
+  void drop_alarm(KeyWait& wait);
   void drop_if_unused(Registry::value_type* entry);
   void listen_if_needed() { shards_.listen(kBlockedKeys, registry_.empty() ? nullptr : this); }
 
   Shards& shards_;
   Registry registry_;
   std::map<std::array<uint64_t, 3>, Session*> numbered_;  // by gateway, its client and user
+  Alarms alarms_;
   size_t keys_or_gone_ = 0;
   std::deque<Registry::value_type*> ready_;  // pinned by Waiters::ready
   Registry::value_type* serving_ = nullptr;  // pinned too
@@ -125,6 +135,7 @@ struct KeyWait {
   WriteTag tag;               // if a gateway numbered it
   bool found_nothing = true;  // the command, running again, waits on
   std::vector<BlockedKeys::Place> places;
+  std::optional<BlockedKeys::Alarms::iterator> alarm;
   std::shared_ptr<Migration> migration;  // of MIGRATE, which waits for that and for no keys
 
   void keep(std::span<const std::string_view> arguments);

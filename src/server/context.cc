@@ -157,7 +157,7 @@ void CommandContext::publish_event(std::string_view event, DbId db, const KeyRef
 std::string& CommandContext::operands() { return executor.operands(); }
 
 void CommandContext::show_to_monitors() {
-  if (origin.replays) return;
+  if (origin.replays || ++origin.request.nesting.shown <= origin.request.shown) return;
   client.front.show_to_monitors(*this, client.settings.db, in_script_);
 }
 
@@ -172,6 +172,7 @@ void CommandContext::emit(const Effect& effect) {
   if (client.front.tracking().watches()) client.front.tracking().next_change_is_by(client);
   const bool may_be_new = notifies(NotifyClass::kNew) && !keyspace_->find(effect.db, effect.key);
   shard_->emit(effect);
+  if (origin.request.nesting.meets_pages) keyspace_->parts().defer_reads(shard_->undo().is_begun());
   if (may_be_new && keyspace_->find(effect.db, effect.key) != nullptr) {
     notify(NotifyClass::kNew, "new", effect.db, effect.key);
   }

@@ -27,21 +27,16 @@
 #include "resp/call.h"
 #include "resp/commit_point.h"
 #include "server/blocked_keys.h"
+#include "server/request/request.h"
 #include "server/route.h"
 #include "store/effects/effect.h"
 #include "store/keyspace.h"
 
 namespace holdfast {
 
-class CrossShardRequest;
 class Executor;
 class Server;
 struct SourceStream;
-
-// What a command has done so far, while it pauses (CommandContext::repeat).
-struct CallProgress {
-  virtual ~CallProgress() = default;
-};
 
 // Where a call comes from, as far as that matters to the data.
 class CallOrigin {
@@ -55,8 +50,10 @@ class CallOrigin {
   virtual void repeat_call(int64_t after_ms) = 0;
   // Returns what makes that happen sooner, if the client is still there.
   virtual std::function<void()> waker() = 0;
+  // The request's preparation, which is made if there is none.
+  virtual Preparation& preparation() = 0;
 
-  std::unique_ptr<CallProgress> progress;  // of that call
+  NodeRequest request;
   // Not null: the calls were carried out by another server (redis_source.h).
   std::shared_ptr<SourceStream> source;
   // Not null: the call is part of a run of this request, and must touch no data itself.
@@ -66,15 +63,6 @@ class CallOrigin {
   virtual bool may_span_shards() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
-
-  // The script or transaction that runs.
-  struct Nesting {
-    int64_t came_ns = 0;          // when its request was read
-    int64_t ends_ns = 0;          // when its scripts are ended; 0: never
-    const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
-    bool changed = false;         // one of its commands has written or published
-    bool turned_away = false;     // before that, the node refused one of them for the moment
-  } nesting;
 
  protected:
   std::unique_ptr<KeyWait> key_wait_;
@@ -94,7 +82,7 @@ class CommandContext : public Call {
   Server& server;
   CallOrigin& origin;
   Executor& executor;
-  const std::vector<SlotRange>* within = nullptr;  // see Session::within
+  const std::vector<SlotRange>* within = nullptr;  // see NodeRequest::slots
 
   const Options& options() const { return options_; }
   Random& random() const;
@@ -128,16 +116,22 @@ class CommandContext : public Call {
   void block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
                 const AwaitedKeys& awaited, std::span<const std::string_view> args_then = {});
   // The command has more to do than others should wait for. What it has replied is dropped, and it
-  // runs again from the beginning, with `origin.progress`. REQUIRES: may_pause().
+  // runs again from the beginning, with `request.progress`. REQUIRES: may_pause().
   void repeat(std::unique_ptr<CallProgress> progress, int64_t after_ms) {
     waits_ = true;
-    origin.progress = std::move(progress);
+    origin.request.progress = std::move(progress);
     origin.repeat_call(after_ms);
   }
-  // The script, and any transaction around it, is to be undone and to begin anew over shards.
-  void reach_out() { waits_ = reaches_out_ = true; }
-  bool reaches_out() const { return reaches_out_; }
-  // The command is part of such a request, and is lent whichever keys of other shards it looks for.
+  // The request is undone and starts over: as one over shards, or when it has been prepared for
+  // what it has met.
+  enum class Restart : uint8_t { kNone, kOverShards, kPrepared };
+  void start_over(Restart how) {
+    waits_ = true;
+    restart_ = how;
+  }
+  Restart restart() const { return restart_; }
+  bool starts_over() const { return restart_ != Restart::kNone; }
+  // The command is part of a request over shards, and is lent the keys of others that it looks for.
   bool borrows() const { return origin.looked_for != nullptr; }
   bool waits() const { return waits_; }
 
@@ -223,7 +217,7 @@ class CommandContext : public Call {
   // The nested command has run; `errors`: how many error replies it gave.
   void take_from_nested(const CommandContext& nested, uint64_t errors) {
     observe(nested.observed());
-    if (nested.reaches_out_) reach_out();
+    if (nested.starts_over()) start_over(nested.restart_);
     if (&nested.reply == &reply) nested_errors_ += errors;
   }
   uint64_t nested_errors() const { return nested_errors_; }
@@ -248,7 +242,7 @@ class CommandContext : public Call {
   KeyRef first_key_;            // hashed ahead of time by the session
   size_t first_key_index_ = 0;  // 0: none
   bool waits_ = false;
-  bool reaches_out_ = false;
+  Restart restart_ = Restart::kNone;
 };
 
 inline void Handler::run(CommandContext& context) const {

@@ -59,7 +59,8 @@ const Transaction* Session::queue_of(const Command& command) const {
 // script, because its further keys would work here only until a slot moves.
 Route Session::widen(Route route, const Command& named, std::span<const std::string_view> args) {
   const Command* command = named.called(args);
-  const bool has_spanned = reaches_out_ || cross_shard_request_ != nullptr;
+  const bool has_spanned =
+      request.stage == NodeRequest::Stage::kReachesOut || request.over_shards != nullptr;
   if (command == nullptr || queues(*command) || !(may_span_shards() || has_spanned)) return route;
   // A watch belongs to its connection, so no other shard can keep it.
   if (command->spec.name == "watch") return route;
@@ -67,15 +68,15 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   const bool crosses = std::exchange(route.crosses_slots, false);
   if (command->has(kRunsQueue) && queue == nullptr) return route;
   Shards& shards = server_.shards();
-  if (route.slot == Route::kNoSlot && tag.given() &&
+  if (route.slot == Route::kNoSlot && request.number.given() &&
       (effective_flags(*command) & kNoMandatoryKeys) != 0) {
-    if (tag_guards_) return route;  // No shard can tell what the read must not see, so it fails.
-    const auto home = static_cast<SlotId>(tag.number % kSlotCount);
+    if (request.guards) return route;  // No shard can tell what the read must not see, so it fails.
+    const auto home = static_cast<SlotId>(request.number.number % kSlotCount);
     route = {.shard = shards.of_slot(home), .slot = home, .everywhere = true, .keyless = true};
   }
   // A gateway that wants all keys counted asks one node for all slots.
-  const bool counts_all = command->full_name == "dbsize" && settings.db == 0 && within != nullptr &&
-                          *within == std::vector{kAllSlots} &&
+  const bool counts_all = command->full_name == "dbsize" && settings.db == 0 &&
+                          request.slots != nullptr && *request.slots == std::vector{kAllSlots} &&
                           can_run_over_shards(*command, server_.hooks());
   route.spans = has_spanned || counts_all ||
                 (queue != nullptr && (queue->checks_watch() || queue->is_gathered()));
@@ -112,9 +113,9 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
   const auto look = [&](const Command& each, std::span<const std::string_view> words, int db) {
     if (found || !each.arity_ok(words.size())) return;
     if (!each.has(kNoMandatoryKeys)) {
-      found = find_obstacle(server_.shards(), db, each, words, now_ms, received_ns_);
+      found = find_obstacle(server_.shards(), db, each, words, now_ms, request.came_ns);
     } else {
-      found = obstacle_to_script(*this, server_, route, each, words, db, received_ns_);
+      found = obstacle_to_script(*this, server_, route, each, words, db, request.came_ns);
     }
   };
   const Transaction* queue = queue_of(command);
@@ -124,56 +125,57 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
 }
 
 // The clients of a gateway share its connection, so it is refused as soon as the lock is overdue.
-bool Session::waits_for_locks(const Command& command, const ParsedRequest& request,
-                              const Route& route) {
+Session::Lock Session::lock_before(const Command& command, const ParsedRequest& parsed,
+                                   const Route& route) {
   constexpr int64_t kPatienceNs = 5 * kNsPerSecond;
   const int64_t now_ns = server_.clock().mono_ns();
-  const Obstacle found = obstacle(command, args_of(request), route);
-  if (!found) return false;
-  if (request.traced) traced_lock_ = found.holder->attempt;
-  const bool overdue = found.holder->overdue(now_ns);
-  if (overdue && counts_keys(command)) return false;
-  locked_out_ = of_gateway() ? overdue : overdue && now_ns - received_ns_ > kPatienceNs;
-  if (!overdue) found.shard->locks().hold_back(found.slots);
-  return !locked_out_;
+  const Obstacle found = obstacle(command, args_of(parsed), route);
+  if (!found) return Lock::kNone;
+  if (parsed.traced) request.traced_lock = found.holder->attempt;
+  if (!found.holder->overdue(now_ns)) {
+    found.shard->locks().hold_back(found.slots);
+    return Lock::kAwaited;
+  }
+  if (counts_keys(command)) return Lock::kNone;
+  return of_gateway() || now_ns - request.came_ns > kPatienceNs ? Lock::kOverdue : Lock::kAwaited;
 }
 
-// `request`: as the last call has left it, if there was one.
 void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                              bool traced, bool rolls_back,
-                              std::unique_ptr<CrossShardRequest> request) {
+                              bool traced, bool rolls_back) {
+  auto spanning = std::move(request.over_shards);  // It ends unless it is put back.
   HF_ASSERT(route.shard != nullptr && route.shard->serves());
   const Command& command = context.command;
-  const bool starts_over = request != nullptr && request->starts_over();
-  if (request == nullptr || starts_over || &request->home() != route.shard) {
+  const bool starts_over = spanning != nullptr && spanning->starts_over();
+  if (spanning == nullptr || starts_over || &spanning->home() != route.shard) {
     const auto wake = [this] {
       if (block_reason_ == BlockReason::kShards) unblock();
     };
-    const bool shares = of_gateway() && !starts_over && !traced && !tag_guards_ &&
+    const bool shares = of_gateway() && !starts_over && !traced && !request.guards &&
                         tracking == nullptr &&
                         server_.hooks().cluster_map()->allows(StoreFormat::kOf02);
     CrossShard& all = *server_.cross_shard();
     const CrossShardRequest::Host host{all.home(*route.shard), shares ? &all.line() : nullptr,
                                        server_.scripting(), server_.hooks(),
                                        of_gateway() ? nullptr : &server_.shards()};
-    request = nullptr;
-    request =
+    spanning = nullptr;
+    spanning =
         std::make_unique<CrossShardRequest>(host, context, queue_of(command), rolls_back, wake);
   }
-  if (request->waits()) {
-    cross_shard_request_ = std::move(request);
-    tag = number;
+  if (spanning->waits()) {
+    request.over_shards = std::move(spanning);
+    request.number = number;
     // DBSIZE keeps its WITHIN, because a pause drops the request and lets the command come again.
-    if (command.on_all_keys()) within = std::make_unique<std::vector<SlotRange>>(1, kAllSlots);
+    if (command.on_all_keys())
+      request.slots = std::make_unique<std::vector<SlotRange>>(1, kAllSlots);
     return block(BlockReason::kShards);
   }
   const uint64_t start = output.position();
   Executor& executor = server_.executor();
   executor.begin(context, route, 0);
-  const bool decided = decide_group(request->group(), number);
-  if (decided) take_decision(*request, number);
+  const bool decided = decide_group(spanning->group(), number);
+  if (decided) take_decision(*spanning, number);
   const int64_t now_ns = server_.clock().mono_ns();
-  const CallTimes times{received_ns_, now_ns, now_ns};
+  const CallTimes times{request.came_ns, now_ns, now_ns};
   const CommitPoint wrote = executor.end(context, route, times);
   if (decided) {
     // No shard knows which keys the client has read.
@@ -182,18 +184,18 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     } else if (tracking != nullptr) {
       front.tracking().forget_keys_of_caller(*this, command, context.args);
     }
-    context.observe(request->context().observed());
+    context.observe(spanning->context().observed());
     depends_on.add(context.observed());
   }
   if (decided && traced) {
-    trace_reply(context, wrote, times, start, request->id());
+    trace_reply(context, wrote, times, start, spanning->id());
     end_command(&command);
   } else if (decided) {
     if (command.has(kNoMandatoryKeys)) mark_as_run(start, false);
     finish_reply(&command, start, context.observed());
   } else {
-    if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
-    refuse(&command, request->error());
+    if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+    refuse(&command, spanning->error());
   }
   settle_pushes();
   server_.after_command();
@@ -210,7 +212,7 @@ bool Session::decide_group(RequestGroup& group, const WriteTag& number) {
   const auto may_share = [&](CrossShardRequest* other) {
     CommandContext& context = other->context();
     const Session& session = session_of(context);
-    const WriteTag& its = session.tag;
+    const WriteTag& its = session.request.number;
     const bool is_new =
         !its.given() ||
         (numbers.emplace(its.gateway, its.session, its.number).second &&
@@ -224,28 +226,28 @@ bool Session::decide_group(RequestGroup& group, const WriteTag& number) {
   return true;
 }
 
-void Session::take_decision(CrossShardRequest& request, const WriteTag& number) {
-  CommandContext& context = request.context();
+void Session::take_decision(CrossShardRequest& spanning, const WriteTag& number) {
+  CommandContext& context = spanning.context();
   const uint64_t start = output.position();
-  request.write_reply();
+  spanning.write_reply();
   if (in_multi) discard_transaction();
   if (number.given()) remember_outcome(context, {&context.shard(), context.slot()}, number, start);
   server_.executor().count_over_shards(context);
 }
 
-// The request must not meet the checks of execute() again, because a refusal would say that it has
+// The request must not meet admit() again, because a refusal would say that it has
 // not run.
 void Session::end_shared_request() {
-  const std::unique_ptr<CrossShardRequest> request = std::move(cross_shard_request_);
-  CommandContext& context = request->context();
+  const std::unique_ptr<CrossShardRequest> spanning = std::move(request.over_shards);
+  CommandContext& context = spanning->context();
   const uint64_t start = output.position();
-  take_decision(*request, std::exchange(tag, {}));
+  take_decision(*spanning, std::exchange(request.number, {}));
   context.observe(context.shard().last_seq());
   depends_on.add(context.observed());
   if (context.command.has(kNoMandatoryKeys)) mark_as_run(start, false);
   finish_reply(&context.command, start, context.observed());
   ++front.stats().cross_shard_shared_requests;
-  is_answered_ = true;
+  request.stage = NodeRequest::Stage::kAnswered;
   if (blocked()) unblock();
 }
 

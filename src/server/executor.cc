@@ -12,10 +12,15 @@
 #include "resp/audit.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/obstacles.h"
+#include "server/request/preparation.h"
 #include "server/sync/redis_source.h"
 
 namespace holdfast {
 namespace {
+
+bool may_start_over(const NodeRequest& request) {
+  return request.preparation == nullptr || request.preparation->may_start_over();
+}
 
 [[gnu::cold]] void add_to_log(const CommandContext& context, CommandLog& log, int64_t amount,
                               int64_t threshold, uint64_t max_len) {
@@ -99,7 +104,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const int64_t start_ns = *clock_ns;
   // A command that waits for keys is shown when it comes and counted when it goes.
   const bool runs_again =
-      context.origin.key_wait() != nullptr || context.origin.progress != nullptr;
+      context.origin.key_wait() != nullptr || context.origin.request.progress != nullptr;
   if (command.audited && !runs_again) audit_request(context.client, context.args);
   Output& output = context.reply.output();
   const uint64_t start = output.position();
@@ -126,7 +131,17 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
       count_cost(context, took_ns, output.position() - start);
     }
   }
-  if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
+  if (front_.monitored() && shown && !runs_again && !context.starts_over()) {
+    context.show_to_monitors();
+  }
+}
+
+void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {
+  PartStore& parts = context.keyspace().parts();
+  NodeRequest& request = context.origin.request;
+  parts.defer_reads(request.nesting.meets_pages = may_start_over(request));
+  run(context, clock_ns);
+  parts.defer_reads(request.nesting.meets_pages = false);
 }
 
 int64_t Executor::end_of_scripts(int64_t now_ns) const {
@@ -139,13 +154,13 @@ int64_t Executor::end_of_scripts(int64_t now_ns) const {
 }
 
 void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
-                            bool precaution) {
+                            uint64_t cheap_bytes) {
   constexpr uint64_t kLeastUndoBytes = 16 << 20;
   const uint64_t memory = options_.memory_limit > 0 ? options_.memory_limit : usable_memory();
   const uint64_t most_bytes = std::clamp(memory / 4, kLeastUndoBytes, hooks_.memory_for_one());
   Shard* const own = route.everywhere ? nullptr : &context.shard();
   const auto shards = route.everywhere ? std::span(shards_.all()) : std::span(&own, 1);
-  rollback_.begin(shards, most_bytes, precaution);
+  rollback_.begin(shards, most_bytes, cheap_bytes);
   const int db = context.client.settings.db;
   const Counter expired_keys = stats_.expired_keys;
   const ReplyWriter::Mark start = context.reply.mark();
@@ -157,7 +172,7 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
     stats_.expired_keys = expired_keys;
     return rollback_.undo(error);
   };
-  if (context.reaches_out()) {
+  if (context.starts_over()) {
     undo({});
     return;
   }
@@ -184,13 +199,22 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   std::string error;
   try {
     throw;
+  } catch (const PageIsCold& cold) {
+    if (context.origin.is_trial) throw;  // The branch tries all calls of its round again.
+    const bool can_undo = context.outer() == nullptr || rollback_.insist();
+    HF_ASSERT(can_undo);
+    context.origin.preparation().meet(context.keyspace().parts(), *cold.page);
+    context.reply.output().rewind(start);
+    return context.start_over(CommandContext::Restart::kPrepared);
   } catch (const ValueUnreadable&) {
     error = errors::kUnreadable;
   } catch (const AskPrimary&) {
     const Route route{.shard = &context.shard(), .slot = context.slot()};
     error = router_.moved(route, context.command, context.args);
     // A script could catch the error. So it starts over, and the router then redirects it.
-    if (context.in_script() && shards_.in_cluster()) context.reach_out();
+    if (context.in_script() && shards_.in_cluster()) {
+      context.start_over(CommandContext::Restart::kOverShards);
+    }
   } catch (const ReplyTooLong&) {
     error = errors::kTooMuchMemory;
   } catch (const std::bad_alloc&) {
@@ -210,7 +234,8 @@ std::string Executor::take_cut_short() { return std::exchange(cut_short_, {}); }
 
 void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                           std::span<const std::string_view> args, bool in_script) {
-  CallOrigin::Nesting& nesting = outer.origin.nesting;
+  NodeRequest& request = outer.origin.request;
+  NodeRequest::Nesting& nesting = request.nesting;
   const bool mistaken = mutant(Mutant::kRefuseWithinScript);
   std::string reason;
   if (command.has(kWrite) && outer.has_shard() &&
@@ -224,7 +249,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
              (!counts_keys(command) || mistaken) &&
              find_obstacle(shards_, outer.client.settings.db, command, args, outer.now_ms,
-                           mistaken ? INT64_MAX : nesting.came_ns)) {
+                           mistaken ? INT64_MAX : request.came_ns)) {
     reason = kKeyLocked;
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
@@ -247,8 +272,32 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   CommandContext context(outer, reply, command, args, in_script);
   int64_t clock_ns = clock_.mono_ns();
   const uint64_t errors_before = reply.error_count();
-  run(context, &clock_ns);
+  if (!nesting.may_prepare && request.preparation == nullptr) {
+    run(context, &clock_ns);
+  } else {
+    prepare_or_run(context, &clock_ns);
+  }
   outer.take_from_nested(context, reply.error_count() - errors_before);
+}
+
+// The commands of a transaction were prepared before it began, but those of a script are new.
+void Executor::prepare_or_run(CommandContext& nested, int64_t* clock_ns) {
+  const Command& command = nested.command;
+  if (!command.spec.keys[0].has_keys() || command.has(kNoMandatoryKeys)) {
+    return run(nested, clock_ns);
+  }
+  CallOrigin& origin = nested.origin;
+  const int db = nested.client.settings.db;
+  Needs needs(shards_, Needs::Caller::kTransactionOrScript);
+  needs.add(command, nested.args, db);
+  const bool lacks = !needs.empty() && !origin.preparation().serves(needs);
+  if (!origin.request.nesting.may_prepare || !rollback_.can_undo()) return run(nested, clock_ns);
+  if (lacks && nested.in_script() && may_start_over(origin.request) &&
+      origin.preparation().meet(command, nested.args, db)) {
+    rollback_.insist();
+    return nested.start_over(CommandContext::Restart::kPrepared);
+  }
+  run_or_meet_pages(nested, clock_ns);
 }
 
 // The commands on keys are counted by the shards that ran them.

@@ -58,10 +58,13 @@ class Executor {
   void begin(const CommandContext& context, const Route& route, uint64_t run);
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void run(CommandContext& context, int64_t* clock_ns);
-  // If the reply is an error, nothing has changed. With `precaution`, that holds only if a script
-  // was ended for its time, or has reached for another shard.
+  // Like run(), but a command that walks into a cold page before it has changed anything, or
+  // while it can be undone, starts over, unless its request has done that too often.
+  void run_or_meet_pages(CommandContext& context, int64_t* clock_ns);
+  // If the reply is an error, nothing has changed. With `cheap_bytes` (Rollback::begin), that
+  // holds only if a script was ended for its time, or the request starts over.
   void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
-                    bool precaution);
+                    uint64_t cheap_bytes);
   // When scripts that begin now are ended, because the node's primaries would be replaced if they
   // went on; 0: never.
   int64_t end_of_scripts(int64_t now_ns) const;
@@ -102,6 +105,7 @@ class Executor {
 
  private:
   uint64_t usable_memory() const;
+  void prepare_or_run(CommandContext& nested, int64_t* clock_ns);
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, const ReplyWriter::Mark& start, int64_t took_ns);
   void count_failure(CommandContext& context, const ReplyWriter::Mark& start);

@@ -18,6 +18,7 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -77,6 +78,8 @@ class MemoryLimit {
   void asked_to_evict(const Shard& shard, const Evict& evict);
   void set_compaction_behind(bool behind) { slabs_behind_ = behind; }
 
+  uint64_t bytes() const { return options_.memory_limit; }
+  uint64_t unused_bytes() const { return bytes() - std::min(bytes(), host_.used(UINT64_MAX).all); }
   // Commands that add data have to wait, or are refused.
   bool holds_up_writes() const {
     return (over_ && can_be_freed()) || work_behind_ || slabs_behind_;

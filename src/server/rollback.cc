@@ -38,19 +38,23 @@ std::string undone_because(size_t number, const Command& command, std::string_vi
          std::string(error);
 }
 
-void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes, bool as_precaution) {
+void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes, uint64_t cheap_bytes) {
   HF_ASSERT(!begun());
-  state_ = as_precaution ? State::kPrecaution : State::kActive;
+  state_ = cheap_bytes != 0 ? State::kPrecaution : State::kActive;
   left_traces_ = false;
   shards_ = shards;
   most_bytes_ = most_bytes;
-  for (Shard* shard : shards_) shard->begin_undoable(nullptr, as_precaution);
+  for (Shard* shard : shards_) shard->begin_undoable(nullptr, cheap_bytes);
   pubsub_.hold();
 }
 
+bool Rollback::can_undo() const {
+  const auto saves = [](const Shard* shard) { return shard->undo().is_begun(); };
+  return begun() && std::ranges::all_of(shards_, saves);
+}
+
 bool Rollback::insist() {
-  const auto can_undo = [](const Shard* shard) { return shard->undo().is_begun(); };
-  if (begun() && std::ranges::all_of(shards_, can_undo)) state_ = State::kActive;
+  if (can_undo()) state_ = State::kActive;
   return active();
 }
 

@@ -4,8 +4,8 @@
 // answers with an error, undo() leaves no trace of it in the data, the log or any subscriber's
 // output. Commands whose work could not be undone are refused meanwhile.
 //
-// A script that may have to be ended for its time, or to start over at several shards, is begun *as
-// a precaution*: it behaves as without rollback. Once it does what memory cannot undo, the shards
+// A script that may have to be ended for its time, or to start over, is begun *as a
+// precaution*: it behaves as without rollback. Once it does what memory cannot undo, the shards
 // stop saving, and only their stores can set them right (Shard::undo_effects).
 //
 // Threads: the reactor's only.
@@ -37,8 +37,11 @@ class Rollback {
 
   // `shards`: all that the command may write to, each at the start of an entry of its own; the span
   // lives until the end. Writes are refused once it takes `most_bytes` to undo the earlier ones.
-  void begin(std::span<Shard* const> shards, uint64_t most_bytes, bool as_precaution);
-  // Makes a precaution an active rollback. False: there is none, or something was kept already.
+  // With `cheap_bytes` it is a precaution, which ends if undoing would go through more of a queue.
+  void begin(std::span<Shard* const> shards, uint64_t most_bytes, uint64_t cheap_bytes);
+  // False: there is no rollback, or something was kept already.
+  bool can_undo() const;
+  // Makes a precaution an active rollback, if it can still undo.
   bool insist();
   // Makes a precaution an active rollback at any price. False: the command has done something
   // outside of the keyspace, which stays. REQUIRES: begun().

@@ -22,7 +22,7 @@ constexpr uint64_t kMaxSuspendedBytes = 256 << 20;
 constexpr int64_t kMostTurnNs = 100 * kNsPerMs;
 
 // What another server has carried out is applied whatever memory.limit is. If the device is full,
-// its script is refused as a whole (Session::refusal), so that it can come again.
+// its script is refused as a whole (Session::lack_of_room), so that it can come again.
 bool allows_oom(const CommandContext& c, uint32_t flags) {
   return (flags & kScriptAllowOom) != 0 || c.from_source();
 }
@@ -59,21 +59,22 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
     c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.");
     return false;
   }
-  if (!allows_oom(c, flags) && (flags & kScriptNoWrites) == 0 &&
-      c.server.memory().out_of_memory()) {
+  if ((flags & kScriptNoWrites) != 0) return true;
+  const std::string_view no_room =
+      c.server.admission().refusal(&c.shard(), allows_oom(c, flags) ? kWrite : kWrite | kDenyOom);
+  if (no_room == errors::kOutOfMemory) {
     c.fail(
         "OOM allow-oom flag is not set on the script, can not run it when used memory > "
         "'maxmemory'");
     return false;
   }
-  if ((flags & kScriptNoWrites) != 0) return true;
   if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
-    c.origin.nesting.turned_away = true;
+    c.origin.request.nesting.turned_away = true;
     c.fail("READONLY Can not run script with write flag on readonly replica.");
     return false;
   }
-  if (c.shard().failed()) {
-    c.fail(errors::kLogFailed);
+  if (!no_room.empty()) {
+    c.fail(no_room);
     return false;
   }
   if (read_only_command) {
@@ -109,12 +110,11 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
       start_ns(c.server.clock().mono_ns()),
       server_(c.server),
       request_(c.origin.cross_shard),
-      ends_ns_(c.origin.nesting.ends_ns),
+      ends_ns_(c.origin.request.nesting.ends_ns),
       db_(c.client.settings.db),
       read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
       allow_oom_(allows_oom(c, flags)),
-      any_slot_(may_use_other_slots(session_of(c), flags)),
-      out_of_memory_(c.server.memory().out_of_memory()) {
+      any_slot_(may_use_other_slots(session_of(c), flags)) {
   HF_ASSERT(server_.scripting().running == nullptr);
   if (suspends()) {
     name = kept_name_ = its_name;
@@ -164,7 +164,7 @@ void ScriptRun::kill() {
 }
 
 bool ScriptRun::stopped() const {
-  return suspends() ? request_->stops_script() : context.reaches_out();
+  return suspends() ? request_->stops_script() : context.starts_over();
 }
 
 // All spare machines would otherwise draw the same numbers.
@@ -245,17 +245,13 @@ std::string ScriptRun::refusal(const Command& command,
   if ((command.has(kWrite) || command.has(kMayReplicate)) && read_only_) {
     return "Write commands are not allowed from read-only scripts.";
   }
-  if (command.has(kWrite) && context.shard().failed()) return "-" + std::string(errors::kLogFailed);
-  if (command.has(kWrite) && context.shard().engine().removed())
-    return "-" + std::string(errors::kStoreRemoved);
-  // A script that has begun to write is not stopped half way.
-  if (command.has(kDenyOom) && !wrote && !allow_oom_) {
-    if (out_of_memory_) return "-OOM command not allowed when used memory > 'maxmemory'.";
-    if (!command.only_moves && context.shard().engine().out_of_space()) {
-      return "-" + std::string(errors::kDeviceFull);
-    }
-  }
-  return {};
+  const std::string_view no_room = server_.admission().refusal(&context.shard(), flags_of(command));
+  return no_room.empty() ? std::string() : "-" + std::string(no_room);
+}
+
+// A script that has begun to write is not stopped half way.
+uint32_t ScriptRun::flags_of(const Command& command) const {
+  return wrote || allow_oom_ ? command.flags & ~kNeedsRoom : command.flags;
 }
 
 std::string ScriptRun::refusal_of_keys(const Command& command,
@@ -277,7 +273,7 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   constexpr const char* kOtherSlot =
       "Script attempted to access keys that do not hash to the same slot";
   if (route.crosses_slots) return advised(kOtherSlot);
-  const Shard* home = context.origin.nesting.home;
+  const Shard* home = context.origin.request.nesting.home;
   // The router has let the script begin at this copy, even if that is a replica.
   const bool at_replica = !suspends() && context.slot() != Route::kNoSlot &&
                           route.shard == &context.shard() && !route.shard->serves() &&
@@ -307,7 +303,7 @@ bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_
   }
   if (!may_start_over_for(command, args, refused)) return false;
   return context.executor.rollback().insist() ||
-         (!context.origin.nesting.changed && context.outer() == nullptr);
+         (!context.origin.request.nesting.changed && context.outer() == nullptr);
 }
 
 // For a client of the node itself, the only reason is a key in another of the node's shards.
@@ -344,11 +340,12 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
     reason = refusal_of_keys(*command, args);
   }
   if (suspends() && reason.empty()) {
+    const uint32_t flags = flags_of(*command);
     if (command->has(kWrite)) wrote = true;
     const int64_t called_ns = server_.clock().mono_ns();
     const uint64_t waits = request_->waits_of_scripts();
     const bool goes_on = drops_reply && called_ns - runs_since_ns_ < kMostTurnNs;
-    reason = request_->call(context, *command, args, reply, goes_on);
+    reason = request_->call(context, *command, args, flags, reply, goes_on);
     if (request_->waits_of_scripts() == waits) return reason;
     runs_since_ns_ = server_.clock().mono_ns();
     if (ends_ns_ != 0) ends_ns_ += runs_since_ns_ - called_ns;
@@ -359,13 +356,14 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
     const bool had_slot = context.slot() != Route::kNoSlot;
     reason = refusal_of_keys(*command, args);
     if (reaches_out(*command, args, !reason.empty(), had_slot)) {
-      context.reach_out();
+      context.start_over(CommandContext::Restart::kOverShards);
       return std::string(errors::kScriptRunsAgain);
     }
   }
   if (reason.empty()) {
     if (command->has(kWrite)) wrote = true;
     context.executor.run_nested(context, reply, *command, args, true);
+    if (context.restart() == CommandContext::Restart::kPrepared) reason = errors::kScriptRunsAgain;
   } else {
     CallStats& calls = server_.stats().calls;
     if (command != nullptr) ++calls.of(*command).rejected;

@@ -72,6 +72,7 @@ class ScriptRun final : public ScriptHost {
   const Command* find_command(std::span<const std::string_view> args) const;
   // Why the command may not run; empty if it may.
   std::string refusal(const Command& command, std::span<const std::string_view> args) const;
+  uint32_t flags_of(const Command& command) const;
   // Why a node of a cluster refuses its keys. The first keys of a script decide on its shard.
   std::string refusal_of_keys(const Command& command, std::span<const std::string_view> args);
 
@@ -93,9 +94,8 @@ class ScriptRun final : public ScriptHost {
   int64_t runs_since_ns_ = start_ns;       // without being suspended
   const int db_;                           // of the caller: a SELECT holds until the script ends
   const bool read_only_, allow_oom_;
-  const bool any_slot_;       // of its node, in a cluster
-  const bool out_of_memory_;  // when it began
-  std::string_view ended_;    // why; empty: it has not been ended for its time
+  const bool any_slot_;     // of its node, in a cluster
+  std::string_view ended_;  // why; empty: it has not been ended for its time
   bool killed_ = false;
   bool busy_ = false;  // over its time: others are served and refused
 };

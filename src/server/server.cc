@@ -47,6 +47,7 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
       start_wall_ms_(reactor.clock().wall_ms()) {
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
+  front_.clients().memory().measure_with(hooks_.memory_used);
   prepare_for_followers(net);
   migrations_ = std::make_unique<Migrations>(MigrationHost{
       reactor_, net, watched_keys_, [this](uint64_t waiting) {
@@ -81,16 +82,18 @@ void Server::join_transactions() {
   branch_client_->is_trial = true;
   branch_client_->user = &source_user_;
   branch_client_->settings.name = kGatewayName;
-  // A branch has its locks by then, so it does not wait for room in memory as a session does.
-  const auto fetch = [this](int db, const Command& command, std::span<const std::string_view> args,
-                            const Waker& waker) {
-    return fetch_values(db, command, args, waker, false);
-  };
   cross_shard_ = std::make_unique<CrossShard>(
       reactor_, shards_, hooks_,
-      BranchRunner::Host{*this, hooks_, executor_, router_, memory_, watched_keys_, *branch_client_,
-                         *branch_client_, fetch},
+      BranchRunner::Host{*this, reactor_, hooks_, executor_, router_, memory_, admission_,
+                         watched_keys_, *branch_client_, *branch_client_},
       CrossShard::Hooks{[this] { locks_released(); }, [this] { serve_ready_keys(); }});
+}
+
+std::function<void()> Server::waker_of(const Session& session) {
+  return lifetime_.guard([this, id = session.id()] {
+    Session* waiter = this->session(id);
+    if (waiter != nullptr && waiter->block_reason() == BlockReason::kRepeat) waiter->unblock();
+  });
 }
 
 void Server::locks_released() {
@@ -213,7 +216,7 @@ void Server::serve_ready_keys() {
 
 Admission::Host Server::admission_host() {
   const auto run = [this](uint64_t id, Admission::Wait wait) {
-    if (Session* waiter = session(id)) waiter->admit(wait);
+    if (Session* waiter = session(id)) waiter->go_on(wait);
   };
   const auto add_busy = [this](std::vector<Shard*>* busy) {
     for (const Devices* devices : hooks_.devices()) {
@@ -262,11 +265,13 @@ void Server::every_100ms() {
     return !shard.engine().info().allows(StoreFormat::kOf02);
   };
   if (shards_.any(upgrades)) hub_.note_upgrading();
+  blocked_keys_.look_at_due(now_ms);
   serve_ready_keys();
   executor_.imports =
       std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });
   stats().peak_memory = std::max(stats().peak_memory, hooks_.used_bytes());
   shards_.set_access_clock(static_cast<uint32_t>(now_ms / 1000));
+  scripting_.give_memory_back();
   if (options_.memory_limit == 0) compaction_.look(0);
   expire_slice();
 }

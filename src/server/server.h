@@ -129,6 +129,8 @@ class Server {
   Migrations& migrations() { return *migrations_; }
   // Calls Session::look() at the end of each turn, until that is true.
   void look_each_turn(const Session& session) { lookers_.insert(session.id()); }
+  // Returns what lets the session's paused call go on, if the session is still there.
+  std::function<void()> waker_of(const Session& session);
   FeedWriter& feeds() { return feeds_; }
   Indexing& indexing() { return indexing_; }
 
@@ -144,20 +146,6 @@ class Server {
   // Those that follow this one.
   Followers& followers() { return *followers_; }
   Failover& failover() { return *failover_; }
-
-  // --- values on the device, memory (in memory_pressure.cc) ---
-  // Asks for the values that the request needs and that are on the device only; gives how many.
-  // `waits`: the session is told of each (Session::value_arrived). While makes_room() they are only
-  // counted.
-  size_t fetch_values(Session& session, const Command* command,
-                      std::span<const std::string_view> args, bool waits);
-  // Asks for the values of a command on keys of the database `db`. `waker` gives what is called for
-  // each, and is empty if nobody waits for them.
-  using Waker = std::function<std::function<void()>()>;
-  size_t fetch_values(int db, const Command& command, std::span<const std::string_view> args,
-                      const Waker& waker, bool only_counts);
-  // Returns what calls Session::value_arrived(), if the session is still there.
-  std::function<void()> value_for(const Session& session);
 
   // --- in a group (serving.cc) ---
   // True when the command has to wait: this primary cannot be sure that it still is one.
@@ -213,8 +201,6 @@ class Server {
   void expire_slice();
   uint64_t expire_due(Shard& shard, int64_t budget_us, bool* more);
   MemoryLimit::Host memory_host();
-  size_t fetch_blocks(const Session& session, const Command& command,
-                      std::span<const std::string_view> args, bool waits);
   Admission::Host admission_host();
   // Lets the sessions go on whose keys have been given what they wait for. Called when an entry is
   // complete, never between two parts of one.
@@ -236,7 +222,7 @@ class Server {
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
   Admission admission_{reactor_, options_, shards_, memory_, stats(), admission_host()};
   Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one(),
-                        [this] { return executor_.spare_memory(); }}};
+                        [this] { return executor_.spare_memory(); }, hooks_.memory_used}};
   const int64_t start_wall_ms_;
   std::string run_id_;
   Batch batch_;

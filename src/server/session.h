@@ -1,7 +1,7 @@
 // Session: one client of a server: when its requests run, and when their replies may leave.
 //
 // Requests are parsed in batches, the tables are asked to be fetched into the cache for all of a
-// batch's keys, then the commands run one by one.
+// batch's keys, then the requests take their steps one by one (request/run.cc).
 //
 // A session that must wait (WAIT, CLIENT PAUSE, a blocking command) is blocked: its further input
 // stays unparsed until it is unblocked.
@@ -34,12 +34,11 @@
 
 namespace holdfast {
 
-class CrossShardRequest;
 class Follower;
 class RequestGroup;
 class Server;
 
-// kSave: a checkpoint or the end of the server. kValues: values that are on the device only.
+// kSave: a checkpoint or the end of the server. kData: its Preparation.
 // kLease: a primary that is not sure to be one.
 // kLog: the log, which is too far behind for more. kMemory: memory to be freed. kRoom: the same,
 // for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
@@ -54,7 +53,7 @@ enum class BlockReason : uint8_t {
   kLease,
   kSleep,
   kSave,
-  kValues,
+  kData,
   kLog,
   kMemory,
   kRoom,
@@ -77,12 +76,8 @@ class Session final : public FrontClient, public CallOrigin {
 
   // Not null: it is of a server that follows this one, or wants to.
   std::shared_ptr<Follower> follower;
-  // Of the next write (TAG).
-  WriteTag tag;
-  // Sets `tag` from the arguments of TAG or BEFORE, or closes the client if they are wrong.
+  // Numbers the next request by the arguments of TAG or BEFORE. Wrong ones close the client.
   void take_tag(std::span<const std::string_view> args);
-  // Of the next command on all keys (WITHIN); null: it is about all slots that are served here.
-  std::unique_ptr<const std::vector<SlotRange>> within;
   std::unique_ptr<SharedLink> shared_link;  // null: its commands may wait
   bool withdraws_waits = false;             // GATEWAY FEATURES: further input ends a wait for keys
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
@@ -154,8 +149,9 @@ class Session final : public FrontClient, public CallOrigin {
                      int64_t timeout_ms) override;
   void repeat_call(int64_t after_ms) override;
   std::function<void()> waker() override;
+  Preparation& preparation() override;
   // Runs its requests now, if it is blocked for that.
-  void admit(Admission::Wait wait);
+  void go_on(Admission::Wait wait);
   // The newest entry of the shard that anything of this session has seen.
   Seq rests_on(const Shard& shard) const;
   // Runs the command that waits for keys again, with an entry of its own.
@@ -177,8 +173,6 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_confirmed(const Shard& shard, size_t end) const {
     return end <= confirmed_bytes_ && std::ranges::find(confirmed_, &shard) != confirmed_.end();
   }
-  // One of the values that the next request waits for has been read, or a paused call may go on.
-  void value_arrived();
 
   void close_now(std::string_view reason) override;
   void prefetch(int pass, std::string_view input) override;
@@ -192,57 +186,90 @@ class Session final : public FrontClient, public CallOrigin {
   bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }
   void input_waits() override;
   bool is_idle() const override;
-  // session.cc
-  size_t run_requests(std::string_view input, int64_t* clock_ns);
-  bool is_plain(const ParsedRequest& request, const Route& route, int64_t now_ms);
-  BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
-  void wait_for(BlockReason reason);
-  void turn_away();
+
+  struct Arrival {
+    int64_t wall_ms, mono_ns;  // when the input was read
+  };
+  struct Verdict {
+    BlockReason wait = BlockReason::kNone;
+    std::string refusal = {};
+    bool goes() const { return wait == BlockReason::kNone && refusal.empty(); }
+  };
+  enum class Lock : uint8_t { kNone, kAwaited, kOverdue };  // that is in a request's way
+
   // A client that listens everywhere may subscribe to any shard channel here.
   bool is_listening(const Command* command) const {
     return listens_everywhere && command != nullptr && command->has(kWhileSubscribed);
   }
-  size_t fetch_values(size_t request);
+  // session.cc
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);
   void resolve_batch();
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
+  // request/run.cc. `clock_ns` is the monotonic time of a call's start, and is set to its end.
+  size_t run_requests(std::string_view input, int64_t* clock_ns);
+  bool run_request(size_t place, const Arrival& arrival, size_t* used, int64_t* clock_ns);
+  Route route_of(const ParsedRequest& parsed);
+  bool is_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms);
+  BlockReason take_steps(const ParsedRequest& parsed, size_t place, size_t bytes,
+                         const Route& route, int64_t now_ms, int64_t* clock_ns);
+  BlockReason prepare(const Command& command, std::span<const std::string_view> args, size_t place,
+                      const Route& route);
+  void read_ahead(size_t place);
+  void wait_for(BlockReason reason);
+  void turn_away();
+  // request/admit.cc
+  Verdict admit(const Command& command, const ParsedRequest& parsed, const Route& route,
+                int64_t now_ms);
+  bool is_paused(const Command& command, std::span<const std::string_view> args,
+                 const Route& route);
+  bool waits_for_move(const Command& command, const Route& route);
+  bool is_held_back(const Route& route) const;
+  BlockReason wait_for_room(const Command& command, std::span<const std::string_view> args,
+                            const Route& route);
+  std::string refusal(const Command& command, std::span<const std::string_view> args,
+                      const Route& route, const WriteTag& number, Lock lock);
+  std::string_view lack_of_room(const Command& command, const Route& route, const WriteTag& number);
+  bool may_be_elsewhere(const Command& command, const Route& route, const WriteTag& number) const;
+  std::string not_served(const Command& command, std::span<const std::string_view> args,
+                         const Route& route, const WriteTag& number);
+  // request/apply.cc
+  bool goes_into_queue(const Command& command, const WriteTag& number) const;
+  void apply(const Command& command, const ParsedRequest& parsed, const Route& route,
+             int64_t now_ms, int64_t* clock_ns);
+  // Does what apply() does, for a request for which is_plain() holds.
+  void apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
+                   int64_t* clock_ns);
+  void run_here(CommandContext& context, const Route& route, bool alone, int64_t* clock_ns);
+  std::optional<uint64_t> begin_nesting(const CommandContext& context, const Route& route,
+                                        int64_t now_ns);
+  void start_over(const CommandContext& context);
+  void record_outcome(CommandContext& context, const Route& route, const WriteTag& number,
+                      const ReplyWriter::Mark& start, bool traced);
+  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
+  void settle_pushes();
   // session_blocking.cc
   void end_waiting();
   void forget_key_wait();
-  // dispatch.cc
-  // `clock_ns`: monotonic time of the call's start, set to its end.
-  void execute(const ParsedRequest& request, std::span<const std::string_view> args,
-               const Route& route, int64_t now_ms, int64_t* clock_ns);
-  // Does what execute() does, for a request for which is_plain() holds.
-  void execute_plain(const ParsedRequest& request, std::span<const std::string_view> args,
-                     const Route& route, int64_t now_ms, int64_t* clock_ns);
-  void run_or_await_pages(CommandContext& context, int64_t* clock_ns);
-  bool is_paused(const Command& command, std::span<const std::string_view> args);
-  std::string refusal(const Command& command, std::span<const std::string_view> args,
-                      const Route& route, const WriteTag& number);
-  std::string not_served(const Command& command, std::span<const std::string_view> args,
-                         const Route& route, const WriteTag& number);
-  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
-  void settle_pushes();
   void key_wait_ends(std::string_view error);
   // cross_shard_commands.cc
   const Transaction* queue_of(const Command& command) const;
   Route widen(Route route, const Command& named, std::span<const std::string_view> args);
   Obstacle obstacle(const Command& command, std::span<const std::string_view> args,
                     const Route& route);
-  bool waits_for_locks(const Command& command, const ParsedRequest& request, const Route& route);
+  Lock lock_before(const Command& command, const ParsedRequest& parsed, const Route& route);
   void run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                       bool traced, bool rolls_back, std::unique_ptr<CrossShardRequest> request);
+                       bool traced, bool rolls_back);
   bool decide_group(RequestGroup& group, const WriteTag& number);
-  void take_decision(CrossShardRequest& request, const WriteTag& number);
+  void take_decision(CrossShardRequest& spanning, const WriteTag& number);
   void end_shared_request();
   // traced_commands.cc
   std::string trace_refusal(const Command& command, const Route& route);
   void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
                    uint64_t start, const AttemptId& transaction = {});
   // tagged_writes.cc
+  bool is_first_run(CommandContext& context, const Route& route, const WriteTag& number);
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
   std::string watcher_name(const WriteTag& number) const;
   bool take_over_wait(const WriteTag& number);
@@ -253,13 +280,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
-  std::unique_ptr<CrossShardRequest> cross_shard_request_;  // of the first request in the buffer
-  AttemptId traced_lock_;     // the last that this request, if it is traced, has waited for
-  bool reaches_out_ = false;  // that request has a script, and has to become one
-  bool is_answered_ = false;  // That request was decided with another, and only has to be dropped.
-  bool tag_guards_ = false;   // `tag` came by BEFORE: it names a write that must not have run
-  bool locked_out_ = false;   // that request is refused, because a lock has lasted too long
-  KeyRef expected_key_;       // of the next request, for prefetch(); its bytes may be gone
+  KeyRef expected_key_;  // of the next request, for prefetch(); its bytes may be gone
 
   BlockReason block_reason_ = BlockReason::kNone;
   TimerId block_timer_ = 0;
@@ -271,15 +292,10 @@ class Session final : public FrontClient, public CallOrigin {
   std::optional<int> blocked_slot_;                // see refuse_when_unblocked()
   std::unique_ptr<RefusedWrites> refused_writes_;  // null: it is no gateway
 
-  int64_t received_ns_ = 0;  // when the request that runs was read, though it may have waited since
-  int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait
   std::vector<const Shard*> confirmed_;  // see read_confirmed()
   size_t confirmed_bytes_ = 0;           // of the buffer
   Shard* full_log_ = nullptr;            // that the next request waits for
-  size_t values_awaited_ = 0;
-  bool values_arrived_ = false;  // the next request runs in any case
-  uint8_t page_waits_ = 0;       // of the next request
-  int moves_awaited_ = 0;        // looks at who serves the next request, in vain
+  int moves_awaited_ = 0;                // looks at who serves the next request, in vain
 };
 
 // For the few handlers that block their client, or keep something in its session.

@@ -84,6 +84,82 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   server_.look_each_turn(*this);
 }
 
+void Session::run_again(int64_t now_ms) {
+  KeyWait& wait = *key_wait_;
+  const Command& command = wait.command;
+  // What is taken for a client that has left would be lost. MIGRATE has still to erase its keys.
+  if (command.has(kWrite) && wait.migration == nullptr && close_if_gone()) return;
+  const uint64_t start = output.position();
+  const Route route{.shard = &wait.shard, .slot = wait.slot};
+  if (may_meet_locks(server_.shards(), route) && obstacle(command, wait.args, route)) {
+    return server_.wait_for_locks(*this);
+  }
+  Dependency rests_on;
+  wait.found_nothing = false;
+  const std::string reason = refusal(command, wait.args, route, {}, Lock::kNone);
+  if (!reason.empty()) {
+    ++front.stats().calls.of(command).rejected;
+    reply.error(reason);
+    front.stats().calls.count_error(reply.last_error_code());
+  } else {
+    Executor& executor = server_.executor();
+    CommandContext context({*this, command, wait.args, reply, now_ms}, *this, server_, executor,
+                           route);
+    int64_t clock_ns = server_.clock().mono_ns();
+    CallTimes times{clock_ns, clock_ns};
+    executor.begin(context, route, 0);
+    executor.run(context, &clock_ns);
+    times.applied_ns = clock_ns;
+    if (wait.tag.given()) remember_outcome(context, route, wait.tag, start);
+    executor.end(context, route, times);
+    rests_on.add(context.observed());
+    depends_on.add(rests_on);
+  }
+  const bool goes_on = !wait.found_nothing;  // else it keeps its places
+  if (goes_on && !wants_late_reply_) {
+    output.rewind(start);
+  } else if (goes_on) {
+    front.send_reply(*this, start, rests_on);
+  }
+  settle_pushes();
+  if (goes_on && !closing()) unblock();
+}
+
+// Replies when a wait for keys ends without any: in time, or with an error.
+void Session::key_wait_ends(std::string_view error) {
+  const KeyWait& wait = *key_wait_;
+  CallStats::OfCommand& stats = front.stats().calls.of(wait.command);
+  ++stats.calls;
+  ++front.stats().commands_processed;
+  if (!error.empty()) {
+    ++stats.failed;
+    front.stats().calls.count_error("UNBLOCKED");
+  }
+  if (!wants_late_reply_) return;
+  const uint64_t start = output.position();
+  if (!error.empty()) {
+    reply.error(error);
+  } else {
+    wait.awaited.on_timeout(reply);
+    if (wait.tag.given()) remember_timeout(start);
+  }
+  // That there is nothing is as much of an answer as what there is.
+  Keyspace& keyspace = wait.shard.keyspace();
+  Dependency rests_on(&wait.shard);
+  if (wait.tag.given()) rests_on.add(&wait.shard, wait.shard.last_seq());
+  for (const auto& [entry, place] : wait.places) {
+    const DbId db = keyspace.physical(entry->first.db);
+    const KeyRef key = keyspace.key(entry->first.bytes);
+    const Object* object = keyspace.find(db, key);
+    rests_on.add(&wait.shard, keyspace.replaced_at(db));
+    rests_on.add(&wait.shard, object == nullptr ? keyspace.erased_at(db, key) : object->mod_seq());
+  }
+  depends_on.add(rests_on);
+  front.send_reply(*this, start, rests_on);
+}
+
+std::function<void()> Session::waker() { return server_.waker_of(*this); }
+
 void Session::repeat_call(int64_t after_ms) {
   if (after_ms > 0) return block(BlockReason::kRepeat, after_ms);
   wait_until(BlockReason::kRepeat, [](ReplyWriter&) { return true; });

@@ -107,6 +107,7 @@ void Session::mark_as_run(uint64_t reply_start, bool again) {
 }
 
 void Session::take_tag(std::span<const std::string_view> args) {
+  WriteTag& tag = request.number;
   // A gateway expects one reply for TAG and its command together, so the command gets the refusal.
   if (front.access().needs_auth(*this)) {
     tag = {.user = WriteTag::kNoLogin};
@@ -116,7 +117,7 @@ void Session::take_tag(std::span<const std::string_view> args) {
   const auto read = [&](size_t i, uint64_t* to) {
     return parse_number(args[i], to) == std::errc();
   };
-  tag_guards_ = args[0].size() != std::string_view("TAG").size();
+  request.guards = args[0].size() != std::string_view("TAG").size();
   const bool numbers =
       read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
   if (!numbers || !tag.given() || tag.first > tag.number || tag.gateway == WriteTag::kFollower) {
@@ -132,11 +133,19 @@ std::string Session::watcher_name(const WriteTag& number) const {
   return name;
 }
 
+// False: the numbered command has run already or waits on another connection, and is dealt with.
+bool Session::is_first_run(CommandContext& context, const Route& route, const WriteTag& number) {
+  const bool looks_up =
+      request.over_shards == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
+  if (looks_up && answer_again(context, route, number)) return false;
+  return !context.command.has(kBlocking) || take_over_wait(number);
+}
+
 // True: the command is answered without running, because its numbered write has run already.
 bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {
   // A transaction's number comes before MULTI, and is EXEC's.
   if (context.command.full_name == "multi") return false;
-  if (tag_guards_) {
+  if (request.guards) {
     if (!may_have_run(route.shard, number)) return false;
     if (in_multi) discard_transaction();
     refuse(nullptr, kReadLost);
@@ -172,9 +181,9 @@ bool Session::take_over_wait(const WriteTag& number) {
 
 void Session::remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                                uint64_t reply_start) {
-  if (in_multi || block_reason_ == BlockReason::kRepeat) {  // It was MULTI, or it runs again.
-    tag = number;
-  } else if (tag_guards_) {
+  if (in_multi) {  // It was MULTI, and the number is that of EXEC.
+    request.number = number;
+  } else if (request.guards) {
     return;
   } else if (key_wait_ != nullptr && context.waits()) {
     server_.blocked_keys().set_number(*this, *key_wait_, number);

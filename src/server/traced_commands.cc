@@ -34,7 +34,7 @@ void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, con
   if (!wants_reply()) return;
   TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(said)};
   call.transaction = transaction;
-  call.awaited = std::exchange(traced_lock_, {});
+  call.awaited = std::exchange(request.traced_lock, {});
   call.saw = context.observed().of(call.shard);
   const auto& undone = call.shard->traces().undone();
   call.undone = !undone.empty() && undone.front().seq == wrote.seq;

@@ -28,7 +28,7 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
     args_.push_back(keep(arg));
     argument_bytes_ += arg.size();
   }
-  flags_ |= command.spec.flags;
+  flags_ |= command.flags;
 }
 
 size_t Transaction::memory() const {

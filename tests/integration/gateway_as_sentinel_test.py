@@ -140,6 +140,43 @@ def test_discovery_without_a_login(is_open):
                 check(stranger.error(*command).startswith("NOAUTH"), str(command))
 
 
+def stackexchange_handshake(login, without):
+    """What StackExchange.Redis 2.8 sends when it connects, and again when it reconfigures."""
+    greeting = [f"AUTH {login}", "CLIENT SETNAME web", "CLIENT SETINFO lib-name SE.Redis",
+                "CLIENT SETINFO lib-ver 2.8.58", "CLIENT ID"]
+    probes = ["CONFIG GET replica-read-only", "CONFIG GET databases", "SENTINEL MASTERS",
+              "INFO replication", "INFO server", "CLUSTER NODES", "GET __Booksleeve_TieBreak",
+              "PING" if "ECHO" in without else "ECHO id"]
+    return [[line.split() for line in lines if line.split()[0] not in without]
+            for lines in (greeting + probes, probes)]
+
+
+def test_a_client_that_wants_data_does_not_find_a_sentinel():
+    def finds_sentinel(commands, replies):
+        return not isinstance(replies[commands.index(["SENTINEL", "MASTERS"])], ReplyError)
+
+    with group("resp.password=secret") as servers:
+        port = next(iter(servers))
+        with Client(port) as c:
+            c("AUTH", "secret")
+            c(*"ACL SETUSER app on >other ~app:* &app.* +@all -@dangerous -@admin".split())
+        for login in "app other", "secret":
+            # The last of these are the commands that it leaves out when it asks a Sentinel.
+            for without in "", "GET", "CONFIG GET", "CONFIG CLIENT", \
+                    "CONFIG CLIENT CLUSTER GET ECHO":
+                first, again = stackexchange_handshake(login, without.split())
+                with Client(port) as c:
+                    found = [finds_sentinel(first, c.pipeline(first)),
+                             finds_sentinel(again, [c.pipeline([each])[0] for each in again])]
+                    check_equal(found, ["ECHO" in without] * 2, f"{login} without {without}")
+                    check_equal((c("SELECT", 3), c("SET", "app:k", 1)), ("OK", "OK"))
+                    check(int(c(*ADDRESS)[1]) in servers, "other questions are answered")
+                    if login != "secret" and "ECHO" not in without:
+                        c.error("SENTINEL", "MASTERS")  # a probe amid the application's commands
+                    elif "CONFIG" not in without:
+                        check_equal(len(c("SENTINEL", "MASTERS")), 1, "the application's own call")
+
+
 def test_a_name_of_its_own_and_tls():
     with authority() as ca, Server() as server, Server(
             "mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}", "sentinel.name=shop",

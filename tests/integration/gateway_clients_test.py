@@ -33,9 +33,11 @@ def teardown_module():
 @functools.cache
 def group_port():
     group = running.enter_context(Group(gateway_ports=True))
+    primary = group.primary()
     for node in group.ports:
+        group.wait_applied(node)  # A member takes no users before its group has admitted it.
         group.ask(node, *USER)
-    return group.gateways[group.primary() % 3 + 1]
+    return group.gateways[primary % 3 + 1]
 
 
 @functools.cache

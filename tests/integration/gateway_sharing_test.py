@@ -223,12 +223,25 @@ def test_the_rights_of_a_user_of_the_nodes_hold_for_what_a_gateway_runs_itself(c
         check_equal(c("CLUSTER", "KEYSLOT", "a"), 15495)
 
 
-def test_a_wait_over_shards_ends_when_entries_can_be_claimed(cluster):
-    keys = [tag + "claimed" for tag in cluster.tags[:2]]
-    with clients(cluster, 1) as (c,):
+@pytest.mark.parametrize("shards", [1, 2])
+def test_a_wait_ends_when_entries_can_be_claimed(cluster, shards):
+    keys = [f"{tag}claimed{shards}" for tag in cluster.tags[:shards]]
+
+    def read(block_ms, idle_ms):
+        return ("XREADGROUP", "GROUP", "g", "w", "BLOCK", block_ms, "CLAIM", idle_ms, "STREAMS",
+                *keys, *[">"] * shards)
+
+    with clients(cluster, 2) as (c, other):
         c.pipeline([("XGROUP", "CREATE", key, "g", "$", "MKSTREAM") for key in keys])
-        check_equal(c("XREADGROUP", "GROUP", "g", "w", "BLOCK", 0, "CLAIM", 200, "STREAMS", *keys,
-                      ">", ">"), None)
+        check_equal(c(*read(300, 100)), None)
+        c("XADD", keys[-1], 1, "f", "v")
+        for deliveries in 0, 1:  # It is new at first, and then has been idle for long enough.
+            check_equal(c(*read(0, 1200))[0][1][0][3], deliveries)
+        c.send(*read(0, 600_000))
+        other("XNACK", keys[-1], "g", "FAIL", "IDS", 1, 1)
+        check_equal(c.read()[0][1][0][3], 2)
+        script = "return redis.call('XREAD', 'BLOCK', 0, 'STREAMS', KEYS[#KEYS], '$')"
+        check_equal(c("EVAL", script, shards, *keys), None)
 
 
 @pytest.mark.parametrize("shared", [True, False])

@@ -15,8 +15,8 @@ LARGE = b"x" * (16 << 20)  # It fills the buffers of both kernels.
 def start_server(site, machine):
     sets = [f"data.dir={site.directory}/data", "engine.wal_bytes=256mb", "resp.bind=0.0.0.0",
             "resp.password=secret"]
-    server = subprocess.Popen([site.directory / machine / "enter", BINARY,
-                               *(f"--set={each}" for each in sets)], text=True,
+    server = subprocess.Popen(["ssh", machine, "exec holdfast",
+                               *(f"--set={each}" for each in sets)], env=site.env, text=True,
                               stdout=subprocess.PIPE)
     check(any(line.startswith("ready: ") for line in server.stdout), "the server does not start")
     return server

@@ -364,7 +364,7 @@ def test_a_slot_moves_while_clients_run():
 
 
 def test_a_master_dies_and_comes_back():
-    nodes = RedisCluster()
+    nodes = RedisCluster("--appendonly", "yes")
     try:
         with gateway(nodes) as server, server.client() as c, server.client() as r:
             c("SET", "foo", "1")  # slot 12182

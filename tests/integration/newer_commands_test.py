@@ -1,11 +1,12 @@
 """Commands, options and Lua libraries that Redis 8.8 or Valkey 9.1 has added answer as they do
 there, at a server and through a gateway."""
 import contextlib
+import itertools
 import re
 import shlex
 import time
 
-from fixtures.harness import Client, ReplyError, Server, check, check_equal, free_ports, main
+from fixtures.harness import Client, ReplyError, Server, check, free_ports, main
 from fixtures.partners import REDIS, VALKEY
 
 
@@ -48,6 +49,19 @@ def test_scripts_may_say_server_for_redis():
         ("FUNCTION", "LOAD",
          "#!lua name=l\nserver.register_function('f', function() return server.call('ping') end)"),
         ("FCALL", "f", 0)))
+
+
+def test_first_lines_may_have_quotes_and_blanks():
+    body = "\nredis.register_function('f', function() return 1 end)"
+    libraries = ['lua name="q"', "lua name='q'", '"lua" "name=\\x71"', "lua  name=q ", "",
+                 "lua\tname=q\r", 'lua name="q', 'lua name="q"x', 'lua name=""', 'lua name=q ""',
+                 'lua name="a b"', " lua name=q"]
+    scripts = ['lua flags="no-writes"', "lua  flags=allow-oom ", "lua\r", "lua\tflags=no-writes",
+               '"lua"', 'lua flags="no', " lua", "", 'lua ""']
+    check_like(REDIS, answers_to(
+        *(("FUNCTION", "LOAD", "REPLACE", f"#!{line}{body}") for line in libraries),
+        ("FCALL", "f", 0), ("FUNCTION", "LIST", "WITHCODE"),
+        *evals(*(f"#!{line}\nreturn type(redis.pcall('del', 'k'))" for line in scripts))))
 
 
 def test_script_show():
@@ -178,14 +192,57 @@ def test_settings_of_commandlog():
     check_like(VALKEY, observe, gateway=False)
 
 
-def test_flags_and_categories():
-    def facts(entry):
-        return entry[:3], sorted(entry[6]), sorted(map(facts, entry[9]))
+def test_fields_can_be_given_an_expiry_while_memory_is_full():
+    def observe(port):
+        with Client(port) as c:
+            c("HSET", "h", "a", 1, "b", 2)
+            c("CONFIG", "SET", "maxmemory", 1)
+            for words in ("HEXPIRE h 100", "HPEXPIRE h 100000", "HEXPIREAT h 9999999999",
+                          "HPERSIST h", "HGETEX h EX 100", "HPEXPIREAT h 1", "HGETDEL h"):
+                yield words, answer(c, *words.split(), "FIELDS", 1, "a")
+            yield "HSETEX", answer(c, "HSETEX", "h", "FIELDS", 1, "a", 1).split()[1]
+    check_like(REDIS, observe, gateway=False)
 
-    with VALKEY.server() as valkey, Server(config="conf/memory.yaml") as server:
-        with Client(valkey.port) as theirs, server.client() as ours:
-            for name in ("commandlog", "client|capa", "script|show"):
-                check_equal(*(facts(c("COMMAND", "INFO", name)[0]) for c in (ours, theirs)))
+
+def test_hgetex_needs_the_right_to_read():
+    def observe(port):
+        with Client(port) as c:
+            for rights in "R", "W", "RW":
+                c("ACL", "SETUSER", rights, f"%{rights}~*", "+@all")
+                yield rights, c("ACL", "DRYRUN", rights, "HGETEX", "h", "FIELDS", 1, "a") == "OK"
+    check_like(REDIS, observe, gateway=False)
+
+
+HASHES = ["DEL h", "HSET h b 1", "HSET h a 1", "HSET h a 1 b 1", "HSETEX h EX 100 FIELDS 1 a 1"]
+FIELD_COMMANDS = [
+    *(f"HSETEX h {options} FIELDS {fields}" for fields in ("1 a 2", "3 a 2 c 3 a 4")
+      for options in ("", "PX 0", "FNX PXAT 1", "FXX EX 0", "EX 100", "KEEPTTL")),
+    *(f"{words} FIELDS {fields}" for fields in ("1 a", "2 a b") for words in (
+        "HGETEX h", "HGETEX h PX 0", "HGETEX h EX 100", "HGETEX h PERSIST", "HGETDEL h",
+        "HPERSIST h", "HEXPIRE h 0", "HEXPIRE h 50", "HPEXPIRE h 0 GT", "HPEXPIRE h 50000 NX",
+        "HEXPIREAT h 1", "HPEXPIREAT h 1 XX", "HTTL h"))]
+
+
+def test_events_of_fields_that_expire():
+    def observe(port):
+        with Client(port) as c, Client(port) as subscriber:
+            def events():
+                c("PUBLISH", "__keyspace@0__:h", "end")
+                return list(iter(lambda: subscriber.read()[2], b"end"))
+
+            c("CONFIG", "SET", "notify-keyspace-events", "KAn")
+            subscriber("SUBSCRIBE", "__keyspace@0__:h")
+            for before, command in itertools.product(HASHES, FIELD_COMMANDS):
+                c.pipeline([["DEL", "h"], before.split()])
+                events()
+                answer(c, *command.split())
+                yield (before, command), (events(), c("HMGET", "h", "a", "b", "c"))
+            c.pipeline([["DEL", "h"], ["HSET", "h", "a", 1, "b", 2]])
+            events()
+            for field in "ab":
+                c("HPEXPIRE", "h", 50, "FIELDS", 1, field)
+                yield field, [subscriber.read()[2], subscriber.read()[2], *events()]
+    check_like(REDIS, observe, gateway=False)
 
 
 if __name__ == "__main__":

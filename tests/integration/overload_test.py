@@ -389,6 +389,7 @@ def test_a_script_that_trims_a_backlog_does_not_read_it():
 def test_an_endless_script_is_ended_and_leaves_nothing():
     with Cluster(PATIENT, "cluster.busy_timeout_ms=1000", coordinators=1, gateways=1,
                  shards=3) as cluster, cluster.client("g1", timeout=30) as c:
+        cluster.whole()
         cluster.healthy()
         before = epochs(cluster)
         c("RPUSH", "{a}list", "kept")

@@ -1,6 +1,7 @@
 """memory.limit bounds what the process holds, and whatever grows beside the data pays for itself:
 no key is evicted for clients, lists of changed keys, copies or indexes."""
 import contextlib
+import hashlib
 import pathlib
 import random
 import resource
@@ -94,14 +95,72 @@ def flood(stack, port):
 
 
 def test_subscribers_that_stop_reading_go_and_the_keys_stay():
-    for sets in ([], ["memory.clients=16mb"]):
+    for keys, sets in ((100_000, []), (60_000, ["memory.clients=16mb"]),
+                       (100_000, ["resp.output_limits=pubsub 30mb 8mb 60"])):
         with contextlib.ExitStack() as stack:
             server = stack.enter_context(cache(128, *sets))
             c = stack.enter_context(server.client())
-            send(c, (("SET", i, NOISE[i:i + 1000]) for i in range(60_000)))
+            send(c, (("SET", i, NOISE[i:i + 1000]) for i in range(keys)))
             flood(stack, server.port)
-            check_equal(c("DBSIZE"), 60_000, "keys")
+            check_equal(c("DBSIZE"), keys, "keys")
             check_peak(server, 128)
+
+
+def check_pause(limit_mb, output_limit, messages):
+    sets = f"memory.limit={limit_mb}mb", f"resp.output_limits=pubsub {output_limit}"
+    with Server(*sets) as server, gateway_of(server, *sets) as gateway:
+        for door in (server, gateway):
+            with door.client() as subscriber, door.client() as c:
+                c("SET", "k", 1)
+                subscriber("SUBSCRIBE", "news")
+                for _ in range(messages):
+                    c("PUBLISH", "news", NOISE[:100_000])
+                time.sleep(0.3)  # It is longer than such a flooded subscriber may be silent.
+                check(all(subscriber.read()[2] == NOISE[:100_000] for _ in range(messages)), "lost")
+                check_equal(c("DBSIZE"), 1)
+
+
+def test_a_subscriber_may_pause_within_the_operators_limit():
+    for output_limit in "256mb 0 0", "0 0 0":
+        check_pause(16, output_limit, 500)
+
+
+def test_a_raised_soft_limit_holds_in_a_full_cache():
+    with cache(16, "resp.output_limits=pubsub 32mb 32mb 600") as server, \
+            server.client() as subscriber, server.client() as c:
+        send(c, (("SET", i, NOISE[:8000]) for i in range(4000)), 100)
+        subscriber("SUBSCRIBE", "news")
+        for _ in range(280):
+            c("PUBLISH", "news", NOISE[:100_000])
+        time.sleep(0.3)  # It is longer than such a flooded subscriber may be silent.
+        check(all(subscriber.read()[2] == NOISE[:100_000] for _ in range(280)), "lost")
+
+
+def test_the_backlog_of_a_paused_subscriber_evicts_no_keys():
+    """The allocator pads the buffers of short messages, and rounds up the size of long ones."""
+    for size in 1900, 17_000:
+        with cache(32, "resp.output_limits=pubsub 256mb 0 0") as server, \
+                server.client() as subscriber, server.client() as c:
+            send(c, (("SET", i, NOISE[:8000]) for i in range(2500)), 100)
+            subscriber("SUBSCRIBE", "news")
+            send(c, [("PUBLISH", "news", NOISE[:size])] * (100 * MB // size), 100)
+            check_equal((c("PUBLISH", "news", "last"), c("DBSIZE")), (1, 2500), f"size {size}")
+
+
+def test_a_subscriber_may_pause_within_the_default_limit_while_there_is_memory():
+    check_pause(128, "32mb 8mb 60", 300)
+
+
+def test_scripts_stay_until_the_data_need_their_memory():
+    scripts = [f"return #'{'x' * 100_000}' + {i}" for i in range(400)]
+    for limit_mb in (0, 128):
+        with cache(limit_mb, config="conf/memory.yaml") as server, server.client() as c:
+            send(c, (("EVAL", script, 0) for script in scripts), 10)
+            check_equal(c("EVALSHA", hashlib.sha1(scripts[0].encode()).hexdigest(), 0), 100_000)
+            if limit_mb > 0:
+                send(c, (("SET", i, NOISE[:4000]) for i in range(40_000)))
+                wait_for("evictions", lambda: int(info(c)["number_of_cached_scripts"]) < 100)
+                check_peak(server, limit_mb)
 
 
 def test_a_gateway_closes_subscribers_that_stop_reading():
@@ -273,10 +332,37 @@ def test_a_key_with_too_many_words_is_not_indexed():
             with server.client() as c:
                 wait_for("the index", lambda: c("FT.SEARCH", "words", "w1", "NOCONTENT")
                          == [1, b"small"])
-                check("131,072 different" in str(c("FT.INFO", "words")), "FT.INFO does not say why")
+                check("raise memory.limit" in str(c("FT.INFO", "words")), "FT.INFO gives no advice")
+            said = holdfast("status", "--port", server.port)
+            check('the index "words" has left out "large";' in said, said)
             check_peak(server, 64)
             server.kill()
             server.start()
+
+
+def test_large_keys_are_indexed_where_memory_allows():
+    with Server("memory.limit=128mb") as server, server.client() as c:
+        c("FT.CREATE", "i", *"SCHEMA tags TAG text TEXT n NUMERIC".split())
+        values = ",".join(f"v{i}" for i in range(140_000))
+        c("HSET", "list", "tags", values)
+        c("HSET", "csv", "text", values)
+        for query, key in ("@tags:{v139999}", b"list"), ("v139999", b"csv"):
+            wait_for(key, lambda: c("FT.SEARCH", "i", query, "NOCONTENT") == [1, key])
+        check_peak(server, 128)
+        send(c, (("HSET", i, "n", "none") for i in range(7)))
+        wait_for("a note", lambda: '"3", "4" and 2 more' in info(c).get("note0", ""))
+        with gateway_of(server) as gateway:
+            wait_for("status", lambda: "and 2 more" in holdfast("status", "--port", gateway.port))
+        c("DEL", *range(7))
+        wait_for("its end", lambda: "note0" not in info(c))
+
+
+def test_a_large_key_may_use_the_memory_that_is_free_to_be_indexed():
+    with Server("memory.limit=200mb") as server, server.client() as c:
+        c("FT.CREATE", "i", "SCHEMA", "text", "TEXT")
+        c("HSET", "csv", "text", ",".join(f"v{i}" for i in range(280_000)))
+        wait_for("the key", lambda: c("FT.SEARCH", "i", "v279999", "NOCONTENT") == [1, b"csv"])
+        check_peak(server, 200)
 
 
 def test_a_value_that_could_never_fit_is_refused():

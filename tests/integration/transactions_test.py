@@ -125,9 +125,9 @@ def test_refused_for_memory():
              ("sleep", 0.3), (A, "EXEC"), (B, "CONFIG", "SET", "maxmemory", "0"), ("sleep", 0.3)]
 
     def known(step, wanted, got):
-        """Redis 8.0 queues a read when memory is full, and refuses the transaction at EXEC."""
-        return redis_since(8, 0) and (wanted[:10], got[:10]) in (
-            (b"+QUEUED\r\n", b"-OOM comma"), (b"-EXECABORT", b"-EXECABORT")) and step in steps[4:6]
+        """Redis 7.0 refuses to queue a read when memory is full. Later versions queue it."""
+        return not redis_since(8, 0) and (wanted[:10], got[:10]) in (
+            (b"-OOM comma", b"+QUEUED\r\n"), (b"-EXECABORT", b"-EXECABORT")) and step in steps[4:6]
     check_same({"out of memory": steps}, same=known)
 
 

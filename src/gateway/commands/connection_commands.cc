@@ -109,13 +109,12 @@ constexpr PlanRow kConnectionPlans[] = {
     {"ping", for_discovery(or_queued(runs_here(nullptr)))},
     {"client|setinfo", for_discovery(runs_here(nullptr))},
     {"client|setname", for_discovery(runs_here(nullptr))},
-    {"select", with(runs_alone(select_database), &CommandPlan::selects, &CommandPlan::sets_state,
-                    &CommandPlan::needs_shape)},
+    {"select", as(Trait::kSelect, with(runs_alone(select_database), &CommandPlan::needs_shape))},
     {"readonly", runs_here(read_primaries)},
     {"readwrite", runs_here(read_primaries)},
     {"monitor", or_queued(runs_alone(monitor_nodes))},
-    {"client|tracking", with(runs_alone(change_tracking), &CommandPlan::changes_tracking)},
-    {"client|caching", with(runs_here(nullptr), &CommandPlan::changes_tracking)},
+    {"client|tracking", as(Trait::kChangesTracking, runs_alone(change_tracking))},
+    {"client|caching", as(Trait::kChangesTracking, runs_here(nullptr))},
 };
 
 }  // namespace

@@ -36,6 +36,10 @@ constexpr CommandPlan for_discovery(CommandPlan plan) {
   plan.discovers = [](CommandArgs) { return true; };
   return plan;
 }
+constexpr CommandPlan as(Trait trait, CommandPlan plan) {
+  plan.trait = trait;
+  return plan;
+}
 template <typename... Flags>
 constexpr CommandPlan with(CommandPlan plan, Flags... flags) {
   ((plan.*flags = true), ...);
@@ -59,6 +63,10 @@ CommandPlan operator_plan(const Command& command);
 CommandPlan no_cluster_plan();
 // Adds a handler to the plan of a pop, or of a read of streams.
 void plan_pop(const Command& command, CommandPlan& plan);
+
+// Whether the request is a SENTINEL by which a client that wants data tests the kind of server.
+// REQUIRES: the session's last command is still the one before the request.
+bool probes_for_sentinel(GatewaySession& session, const ClientRequest& request);
 
 // Sends a request over several shards together with those that follow it in a pipeline.
 bool may_gather(GatewaySession& session, const ClientRequest& request);

@@ -53,7 +53,8 @@ void add_command(GatewaySession& session, const ClientRequest& request, Gathered
   if (to->slot < 0) to->slot = session.forwarder.slots_of(0, *request.command, request.args).first;
   to->writes = to->writes || request.plan->writes;
   to->scripts.insert(to->scripts.end(), request.scripts.begin(), request.scripts.end());
-  if (request.plan->joins && !to->is_transaction()) to->arguments = request.args.size() - 1;
+  if (request.plan->trait == Trait::kJoins && !to->is_transaction())
+    to->arguments = request.args.size() - 1;
 }
 
 // Reads the client's input ahead, as far as it has requests that can be gathered.
@@ -121,7 +122,7 @@ class Lookahead {
   bool is_plain() const {
     const CommandPlan& plan = *request_.plan;
     return (plan.goes_by_keys() || plan.route == CommandRoute::kSplit) && plan.in_multi &&
-           !plan.one_slot && plan.script == ScriptUse::kNone;
+           plan.trait != Trait::kOneSlot && plan.script == ScriptUse::kNone;
   }
 
   GatewaySession& session_;
@@ -245,7 +246,7 @@ void answer_all(GatewaySession& session, GatheredRequests rest, std::string_view
 
 // Whether the requests can go again: none has had an effect, and not all may deserve this error.
 bool refuses_all(GatheredRequests requests, std::string_view reply) {
-  if (!reply.starts_with('-')) return false;
+  if (!reply.starts_with('-') || is_blamed_for_hold(reply)) return false;
   const bool are_commands = !requests[0].is_script() && !requests[0].is_transaction();
   return reply.starts_with("-EXECABORT") || invites_retry(error_in(reply)) ||
          (are_commands && (go_as_one_command(requests) || !requests[0].writes));

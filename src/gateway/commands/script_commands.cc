@@ -124,7 +124,7 @@ Async<> find_script(GatewaySession& session, ClientRequest& request, std::string
   const int64_t now_ns = session.nodes.clock().mono_ns();
   if (scripts.find(sha) == nullptr && sha.size() == kShaDigits && session.nodes.are_holdfast() &&
       now_ns >= scripts.ask_nodes_from_ns) {
-    Question how{.of_gateway = true, .fails_fast = true};
+    Question how{.use = LinkUse::kNone, .fails_fast = true};
     const int slot =
         session.forwarder.slots_of(session.transaction.database(), *request.command, request.args)
             .first;

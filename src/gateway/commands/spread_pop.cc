@@ -39,15 +39,14 @@ Async<std::string> fix_ids(GatewaySession& session, const ClientRequest& request
   co_return std::string();
 }
 
-// AWAIT knows only of new entries. So as at a server, a wait with CLAIM ends when pending entries
-// have become idle enough, and the client asks again.
-int64_t time_until_claim(const Command& command, CommandArgs args, int64_t timeout_ms) {
-  constexpr int64_t kLeastMs = 100, kMostMs = 1'000'000'000'000;  // A timer can still count that.
+// AWAIT knows only of new entries, so a wait with CLAIM tries its streams at intervals. Returns
+// that interval, or 0 without CLAIM.
+int64_t claim_interval_ms(const Command& command, CommandArgs args) {
+  constexpr int64_t kLeastMs = 100, kMostMs = 1000;
   const size_t at = argument_of_option(command, args, "claim");
   int64_t idle_ms = 0;
-  if (at == 0 || !parse_int64(args[at], &idle_ms)) return timeout_ms;
-  idle_ms = std::clamp(idle_ms, kLeastMs, kMostMs);
-  return timeout_ms == 0 ? idle_ms : std::min(timeout_ms, idle_ms);
+  if (at == 0 || !parse_int64(args[at], &idle_ms)) return 0;
+  return std::clamp(idle_ms, kLeastMs, kMostMs);
 }
 
 class SpreadPop {
@@ -86,12 +85,14 @@ class SpreadPop {
   std::vector<Key> keys_;
   std::optional<std::string_view> group_;  // of XREADGROUP
   bool blocks_ = false;
+  int64_t claim_interval_ms_ = 0;
 
   std::vector<Backend*> awaiting_;  // the connections that have not answered AWAIT
   Lifetime round_;                  // of AWAIT
   bool has_news_ = false;           // One of them has.
   bool has_waited_ = false, is_over_ = false;
   bool met_other_type_ = false;  // in this round
+  bool claim_is_due_ = false;    // in this round
   std::string found_;            // the reply; of streams, the parts so far
   size_t streams_ = 0;
   std::string error_;
@@ -117,9 +118,9 @@ SpreadPop::SpreadPop(GatewaySession& session, ClientRequest& request)
   if (!of_streams_) behind_.assign(args.begin() + static_cast<ptrdiff_t>(end), args.end());
   const size_t group_at = of_streams_ ? argument_of_option(command, args, "group") : 0;
   if (group_at != 0) group_ = args[group_at];
-  int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
+  const int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
   blocks_ = timeout_ms >= 0;
-  if (blocks_ && group_) timeout_ms = time_until_claim(command, args, timeout_ms);
+  if (blocks_ && group_) claim_interval_ms_ = claim_interval_ms(command, args);
   for (size_t i = first; i < end; ++i) {
     const bool tried = of_streams_ || !blocks_ || (counted && i == first) || moves_element(command);
     keys_.push_back({args[i], of_streams_ ? args[i + found.size()] : "", tried});
@@ -164,6 +165,9 @@ Async<> SpreadPop::run() {
     co_await await(waits);
     has_looked = true;
     if (waits && is_over_) break;
+    if (!std::exchange(claim_is_due_, false)) continue;
+    for (Key& key : keys_) key.ready = true;
+    round = 0;  // It has waited, so this is no busy loop.
   }
   answer();
 }
@@ -214,6 +218,12 @@ Async<> SpreadPop::await(bool waits) {
       session_.resume_soon();
       return true;
     };
+  }
+  if (waits && claim_interval_ms_ > 0) {
+    session_.gateway.run_after(claim_interval_ms_, round_.guard([this] {
+      has_news_ = claim_is_due_ = true;
+      session_.resume_soon();
+    }));
   }
   co_await session_.steps.until(
       [this, waits] { return waits ? has_news_ || is_over_ : awaiting_.empty(); });
@@ -335,7 +345,7 @@ Async<> pop_in_steps(GatewaySession& session, ClientRequest& request) {
     if (!permitted) co_return;
   }
   std::vector<std::string> words(request.args.begin(), request.args.end());
-  const Question how = spread ? session.as_gateway() : Question{.of_gateway = true};
+  const Question how = spread ? session.as_gateway() : Question{.use = LinkUse::kNone};
   const std::string refusal = co_await fix_ids(session, request, how, words);
   if (!refusal.empty()) co_return session.refuse(request.command, refusal);
   const std::vector<std::string_view> args(words.begin(), words.end());

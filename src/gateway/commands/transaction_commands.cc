@@ -88,7 +88,7 @@ Async<> wait_for_copies(GatewaySession& session, ClientRequest& request) {
 
 constexpr PlanRow kTransactionPlans[] = {
     {"multi",
-     with(or_queued(runs_here(nullptr)), &CommandPlan::sets_state, &CommandPlan::needs_permission)},
+     as(Trait::kMulti, with(or_queued(runs_here(nullptr)), &CommandPlan::needs_permission))},
     {"exec", {.route = CommandRoute::kExec, .here = exec_in_steps, .applies = needs_steps}},
     {"discard", runs_alone(nullptr)},
     {"watch", with(runs_alone(watch_keys), &CommandPlan::needs_shape, &CommandPlan::needs_map)},

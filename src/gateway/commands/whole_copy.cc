@@ -9,6 +9,7 @@
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/resp_conn.h"
+#include "resp/protocol/sync_reader.h"
 #include "store/rdb/rdb_value.h"
 #include "store/rdb/rdb_walk.h"
 
@@ -24,7 +25,6 @@ class WholeCopy {
   bool begin();
 
  private:
-  static constexpr size_t kMarkBytes = 40;
   static constexpr uint64_t kMostUnsent = 1 << 20;
   static constexpr int64_t kAgainMs = 2;
   enum class Stage : uint8_t { kReplies, kHeader, kFunctions, kKeys };
@@ -48,8 +48,8 @@ class WholeCopy {
   size_t shard_ = 0;  // in layout_
   std::unique_ptr<RespConn> conn_;
   Stage stage_ = Stage::kReplies;
-  std::string mark_;       // ends the whole file; empty until its first byte is sent
-  std::string node_mark_;  // ends the file of this shard
+  std::string mark_;  // ends the whole file; empty until its first byte is sent
+  SyncReader sync_;   // of this shard
   uint64_t crc_ = 0;
   Lifetime lifetime_;
 };
@@ -116,6 +116,7 @@ void WholeCopy::next_shard() {
   conn_ = std::make_unique<RespConn>(std::move(conn.value()), gateway_.context().reactor.clock(),
                                      [this] { take_input(); });
   stage_ = Stage::kReplies;
+  sync_ = SyncReader(SyncReader::Stage::kLength);
 
   // The client's right was checked, so the gateway logs in as itself.
   const Options& options = gateway_.options();
@@ -151,19 +152,17 @@ void WholeCopy::read_when_sent() {
 
 // True when the shard's file has begun.
 bool WholeCopy::take_replies() {
-  constexpr std::string_view kBegins = "$EOF:";
   while (stage_ == Stage::kReplies) {
     const std::optional<std::string> taken = conn_->take_line();
     if (!taken) return false;
     const std::string& line = *taken;
     if (line.starts_with('+')) continue;
-    if (!line.starts_with(kBegins) || line.size() != kBegins.size() + kMarkBytes) {
+    if (!sync_.read_line(line).ok() || sync_.mark().empty()) {
       fail("a process has answered " + line);
       return false;
     }
-    node_mark_ = line.substr(kBegins.size());
     if (shard_ == 0) {
-      mark_ = node_mark_;
+      mark_ = sync_.mark();
       session_.output.append(line + "\r\n");
     }
     stage_ = Stage::kHeader;
@@ -192,12 +191,13 @@ bool WholeCopy::take_beginning() {
   return stage_ == Stage::kKeys;
 }
 
-// The last bytes are held back, because they may be the file's end, its checksum and the mark.
+// The last bytes are held back, because they may be the file's end and its checksum.
 void WholeCopy::take_keys() {
-  constexpr size_t kEndBytes = 1 + sizeof(uint64_t) + kMarkBytes;
-  if (conn_->input().size() < kEndBytes) return;
-  pass(conn_->input().size() - kEndBytes, true);
-  if (!conn_->input().ends_with(node_mark_)) return;
+  constexpr size_t kEndBytes = 1 + sizeof(uint64_t);
+  std::string_view input = conn_->input();
+  const size_t size = sync_.read_copy(&input).size();
+  pass(size - std::min(size, kEndBytes), true);
+  if (sync_.stage() == SyncReader::Stage::kCopy) return;
   conn_.reset();
   ++shard_;
   next_shard();

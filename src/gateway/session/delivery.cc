@@ -14,18 +14,25 @@
 namespace holdfast {
 namespace {
 
+// A node that had a command that waits for so long had taken it: no connecting takes as long.
+constexpr int64_t kTakenNs = 2 * kNsPerSecond;
+
+constexpr std::string_view kHeld =
+    " a primary was replaced because it computed for cluster.busy_timeout_ms, probably at this "
+    "request";
+
 // Nodes have a copy of the map, so `status` and `backup` need not wait for lost coordinators.
 bool node_answers_instead(const NodeCall& call, int64_t now_ns) {
-  return call.reads_map && now_ns - call.started_ns > 300 * kNsPerMs;
+  return call.addressee == Addressee::kAnyMap && now_ns - call.started_ns > 300 * kNsPerMs;
 }
 
 // What the client gets for the first piece of EXEC's answer. The answers to queued commands that
 // were held back come first. If the node refused a command that is answered already, EXEC says why.
 std::string begin_exec_answer(NodeCall& call, std::string_view piece, int protocol) {
   std::string text, outcome(piece);
-  if (call.asks_outcome && error_in(piece) == errors::kNotInteger) {
+  if (call.watching == Watching::kAsksOutcome && error_in(piece) == errors::kNotInteger) {
     outcome = null_array(protocol);
-    call.failed = false;
+    call.error = CallError::kNone;
   }
   std::map<uint32_t, std::string_view> refused;
   if (piece.starts_with("-EXECABORT Transaction discarded")) {
@@ -46,6 +53,16 @@ std::string begin_exec_answer(NodeCall& call, std::string_view piece, int protoc
 }
 
 }  // namespace
+
+bool is_blamed_for_hold(std::string_view reply) {
+  const std::string_view error = error_in(reply);
+  return error.substr(std::min(error.find(' '), error.size())).starts_with(kHeld);
+}
+
+Delivery::~Delivery() {
+  nodes_.series.give_back(series_, idle());
+  if (nodes_.trial.of == this) nodes_.trial.of = nullptr;
+}
 
 // --- whether the next command may go ---
 
@@ -135,12 +152,12 @@ std::string_view Delivery::tag_of(const NodeCall& call) {
 }
 
 inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
-  if (call.use != LinkUse::kAny) return links_.to(node, call.use);
-  if (links_.are_needed() && !call.of_gateway) return links_.to(node);
+  if (call.use > LinkUse::kNone) return links_.to(node, call.use);
+  if (links_.are_needed() && call.use == LinkUse::kAny) return links_.to(node);
   const int protocol = client_.reply.protocol(), database = client_.settings.db;
-  if (!call.apart && !detours_) return nodes_.shared(node, protocol, database, client_.id());
+  if (!call.apart() && !detours_) return nodes_.shared(node, protocol, database, client_.id());
   LinkPool& pool = nodes_.pool(node, protocol, database);
-  if (!detours_ || call.blocks) return pool.choose(call.blocks);
+  if (!detours_ || call.blocks()) return pool.choose(call.blocks());
   Backend*& detour = detour_[&node];
   if (detour == nullptr) detour = &pool.choose(false);
   return *detour;
@@ -168,19 +185,21 @@ void Delivery::fence(Backend& backend, GatewayNode& node) {
 // False: it cannot go now, and call.why says so. `bytes` may not be the call's own.
 bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   Topology& topology = nodes_.topology;
-  if (call.to_coordinator) {
-    call.to_coordinator = !node_answers_instead(call, now_ns_);
-    call.hint = call.to_coordinator ? topology.coordinator() : std::string();
+  if (node_answers_instead(call, now_ns_)) {
+    call.addressee = Addressee::kNode;
+    call.hint.clear();
   }
+  const bool to_coordinator = call.addressee != Addressee::kNode;
+  if (to_coordinator) call.hint = topology.coordinator();
   GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
-  if (call.to_coordinator) node->coordinates = true;
+  if (to_coordinator) node->coordinates = true;
   if (node == nullptr) {
     call.why = errors::kNotServed;
     return false;
   }
   Backend& backend = link_for(call, *node);
   if (!backend.may_send(now_ns_)) {
-    if (call.to_coordinator) topology.try_coordinator({});
+    if (to_coordinator) topology.try_coordinator({});
     call.why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
     return false;
   }
@@ -198,6 +217,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   if (!is_named_ && backend.turns_away()) sent_unnamed_ = true;
   last_sent_ = &backend;
   call.sent_ns = now_ns_;
+  call.suspicion = Suspicion::kNone;
   ++in_flight_;
   return true;
 }
@@ -205,7 +225,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
 void Delivery::send(NodeCall& call, std::string_view bytes) {
   slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
   if (try_send(call, bytes)) return;
-  if (call.watched) return refuse_watched(call, std::string(call.why));
+  if (call.watched()) return refuse_watched(call, std::string(call.why));
   call.bytes = keep_bytes(bytes);
   wait_for_retry(call, RefusalKind::kLater, std::string(call.why));
   nodes_.refresh_map();
@@ -220,26 +240,27 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
     --in_flight_;
   }
   if (client_.closing()) return;
-  if (done && call.failed) [[unlikely]] {
+  if (done && call.failed()) [[unlikely]] {
     const std::string_view error = error_in(piece);
-    if (call.lost && !call.ran && error.starts_with("UNKNOWN ")) {
+    if (call.lost() && call.error == CallError::kPlain && error.starts_with("UNKNOWN ")) {
       return close_unknown("its node does not remember the answer");
     }
-    if (call.withdrawn && error == kWithdrawn) return client_.close_after_reply();
+    if (call.pace == Pace::kCalledOff && error == kWithdrawn) return client_.close_after_reply();
     // A user that only the nodes know has been deleted or changed, and a server would close.
     if (error.starts_with("WRONGPASS") && links_.has_nodes_user() && call.use != LinkUse::kLogin &&
-        !call.runs_scripts) {
+        !call.runs_scripts()) {
       owner_.on_login_refused();
     }
-    if (!call.asks_outcome && call.result == nullptr) {
+    if (call.watching != Watching::kAsksOutcome && call.result == nullptr) {
       client_.front.stats().calls.count_error(error_code(error));
     }
   }
   std::string of_exec;
-  if ((call.preludes > 0 || call.asks_outcome) && !call.streamed && call.reply.empty()) {
+  if ((call.preludes > 0 || call.watching == Watching::kAsksOutcome) && !call.streamed() &&
+      call.reply.empty()) {
     of_exec = begin_exec_answer(call, piece, client_.reply.protocol());
     piece = of_exec;
-    if (call.watched && !call.skipped) unwatched_ns_ = 0;
+    if (call.watched()) unwatched_ns_ = unwatched_holds_ = 0;
   }
   const uint64_t of_this = replies_.take_piece(call, piece);
   constexpr uint64_t kRecentAnswers = 16;
@@ -264,7 +285,7 @@ void Delivery::record(const NodeCall& call) {
   CallStats& calls = client_.front.stats().calls;
   const int64_t took_ns = std::max<int64_t>(0, call.answered_ns - call.started_ns);
   calls.ran(*call.command, static_cast<uint64_t>(took_ns));
-  if (call.failed) ++calls.of(*call.command).failed;
+  if (call.failed()) ++calls.of(*call.command).failed;
 }
 
 inline void Delivery::settle(NodeCall& call) {
@@ -281,6 +302,10 @@ inline void Delivery::settle(NodeCall& call) {
 
 void Delivery::land() {
   if (in_flight_ > 0 || client_.closing()) return;
+  if (nodes_.trial.of == this) [[unlikely]] {
+    nodes_.trial.of = nullptr;
+    if (waiting_.empty()) nodes_.trial.passed_ns = nodes_.clock().mono_ns();
+  }
   if (waiting_.empty()) links_.unwatch_if_due();
   const bool held = waiting_.empty() && std::exchange(alone_, false);
   if (held) client_.resume_soon();
@@ -290,7 +315,7 @@ void Delivery::land() {
 // The reply is the gateway's own, and goes the way of a node's.
 void Delivery::answer_instead(NodeCall& call, const std::string& reply) {
   replies_.forget(call);
-  call.failed = reply.starts_with('-');
+  call.error = reply.starts_with('-') ? CallError::kPlain : CallError::kNone;
   ++in_flight_;
   on_reply(call, reply, true);
 }
@@ -299,7 +324,7 @@ void Delivery::answer_instead(NodeCall& call, const std::string& reply) {
 // key had been changed.
 void Delivery::answer_unwatched(NodeCall& call) {
   links_.unwatch_later();  // The node of its WATCH may have seen no EXEC.
-  call.skipped = true;
+  call.watching = Watching::kSkipped;
   answer_instead(call, null_array(client_.reply.protocol()));
 }
 
@@ -316,18 +341,16 @@ void Delivery::refuse_watched(NodeCall& call, std::string_view why) {
   ++nodes_.context.stats.given_up;
   unwatched_ns_ = 0;
   links_.unwatch_later();
-  call.skipped = true;
+  call.watching = Watching::kSkipped;
   answer_instead(call, "-" + std::string(why) + "\r\n");
 }
 
 // --- refusals and losses ---
 
 void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why) {
-  HF_ASSERT(call.backend == nullptr && !call.done);
-  // A node that had a command that waits for so long had taken it: no connecting takes as long.
-  constexpr int64_t kTakenNs = 2 * kNsPerSecond;
+  HF_ASSERT(call.backend == nullptr && !call.done());
   const int64_t now_ns = nodes_.clock().mono_ns();
-  const bool waited = call.apart && now_ns - call.sent_ns > kTakenNs;
+  const bool waited = call.apart() && now_ns - call.sent_ns > kTakenNs;
   if (kind == RefusalKind::kApart) {
     call.refused_ns = 0;
   } else if (call.refused_ns == 0 || waited) {
@@ -335,21 +358,25 @@ void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view
   }
   replies_.forget(call);
   call.refused = kind;
-  call.withdrawn = false;
+  if (call.blocks()) call.pace = Pace::kBlocks;
   call.why = why;
   waiting_.push_back(&call);
   client_.update_reading();
 }
 
 void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) {
-  HF_ASSERT(!call.ran);  // G5
+  HF_ASSERT(call.error != CallError::kAfterRun);  // G5
   --in_flight_;
   if (client_.closing()) return;
-  if (call.watched) return refuse_watched(call, line);
+  // The home of a request over several shards refuses it when another of its nodes is replaced.
+  if (call.apart() && refusal.kind == RefusalKind::kLater && has_held_too_often(call)) {
+    return end_held(call);
+  }
+  if (call.watched()) return refuse_watched(call, line);
   GatewayStats& stats = nodes_.context.stats;
   wait_for_retry(call, refusal.kind, line);
   call.hint = refusal.address;
-  if (call.to_coordinator) {
+  if (call.addressee != Addressee::kNode) {
     nodes_.topology.try_coordinator(refusal.address);
   } else if (refusal.kind == RefusalKind::kMoved) {
     ++stats.moved;
@@ -359,7 +386,7 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
     ++stats.asked;
   } else if (refusal.kind == RefusalKind::kApart) {
     ++stats.sent_apart;
-    call.turned_away = true;
+    call.pace = std::max(call.pace, Pace::kTurnedAway);
   } else {
     nodes_.refresh_map();
   }
@@ -369,17 +396,18 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
 void Delivery::on_lost(NodeCall& call) {
   --in_flight_;
   if (client_.closing()) return;
-  if (call.streamed) return client_.close_now("the connection to a node broke within an answer");
-  if (call.watched && call.read_only) return answer_unwatched(call);
-  const bool may_be_repeated = call.read_only || call.number != 0;  // G3
-  if (call.runs_scripts && call.times_lost >= (may_be_repeated ? kMostScriptLosses : 1)) {
+  if (call.streamed()) return client_.close_now("the connection to a node broke within an answer");
+  if (!call.read_only()) call.access = CallAccess::kLostWrite;
+  if (has_held_too_often(call)) return end_held(call);
+  if (call.watched() && call.read_only()) return answer_unwatched(call);
+  const bool may_be_repeated = call.read_only() || call.number != 0;  // G3
+  if (call.runs_scripts() && call.times_lost >= (may_be_repeated ? kMostScriptLosses : 1)) {
     return end_lost_script(call);
   }
-  if (!may_be_repeated || (call.times_lost >= kMostLosses && !call.apart)) {
+  if (!may_be_repeated || (call.times_lost >= kMostLosses && !call.blocks())) {
     return close_unknown("the connection to its node broke");
   }
-  if (call.watched) ask_outcome(call);
-  call.lost = !call.read_only;
+  if (call.watched()) ask_outcome(call);
   wait_for_retry(call, RefusalKind::kLater, "CLUSTERDOWN the connection to the node broke");
   call.hint.clear();
   land();
@@ -392,12 +420,11 @@ void Delivery::on_lost(NodeCall& call) {
 void Delivery::ask_outcome(NodeCall& call) {
   call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key, "never"}));
   call.preludes = 0;
-  call.watched = call.runs_scripts = false;
-  call.asks_outcome = true;
+  call.runs = CallScripts::kNone;
+  call.watching = Watching::kAsksOutcome;
   // Only an administrator is told another user's reply, and a shared "default" may be none.
-  call.of_gateway = client_.front.access().shared().key.empty();
-  call.apart = call.apart || !call.of_gateway;
-  call.use = call.of_gateway ? LinkUse::kAny : LinkUse::kOutcome;
+  call.use = client_.front.access().shared().key.empty() ? LinkUse::kNone : LinkUse::kOutcome;
+  if (call.use == LinkUse::kOutcome) call.pace = Pace::kLong;
 }
 
 void Delivery::end_lost_script(NodeCall& call) {
@@ -410,6 +437,39 @@ void Delivery::end_lost_script(NodeCall& call) {
                  "-ERR " + std::to_string(call.times_lost) +
                      " node(s) that had this script ended, or were replaced, before they "
                      "answered: it is not sent again, and may have been carried out or not\r\n");
+}
+
+// Counts an attempt that has failed. A request that is to blame holds two nodes at most unless it
+// looks quick or follows WATCH, so those that only stood beside it stay below their own bound.
+bool Delivery::has_held_too_often(NodeCall& call) {
+  const int64_t limit_ns = nodes_.options().cluster_busy_timeout_ms * kNsPerMs;
+  if (limit_ns == 0 || call.blocks()) return false;
+  const int64_t waited_ns = nodes_.clock().mono_ns() - call.sent_ns;
+  // A second hold must not use up the time for retries of those that wait behind it.
+  if (waited_ns >= limit_ns / 2) call.refused_ns = 0;
+  if (call.suspicion == Suspicion::kNone && waited_ns < limit_ns) return false;
+  call.holds = call.watched() ? ++unwatched_holds_ : static_cast<uint8_t>(call.holds + 1);
+  if (call.suspicion == Suspicion::kAlone || call.holds >= kMostHolds) return true;
+  if (call.watched()) return false;
+  const Suspicion earlier = std::exchange(call.earlier, std::max(call.earlier, call.suspicion));
+  return earlier == Suspicion::kAmongOthers && call.suspicion == earlier;
+}
+
+void Delivery::end_held(NodeCall& call) {
+  log_warning(
+      "a request is not sent again: it seems to have held a primary until that was replaced",
+      {{"client", client_.id()},
+       {"address", client_.conn().peer().to_string()},
+       {"command", call.command == nullptr ? "" : call.command->full_name}});
+  if (call.watched()) links_.unwatch_later();
+  const bool may_have_run = call.lost();
+  ++(may_have_run ? nodes_.context.stats.unknown : nodes_.context.stats.given_up);
+  if (may_have_run) call.access = CallAccess::kWrite;  // on_reply() would close its client.
+  call.suspicion = Suspicion::kAlone;
+  answer_instead(
+      call,
+      (may_have_run ? "-UNKNOWN" : "-ERR") + std::string(kHeld) + ": it is not sent again, and " +
+          (may_have_run ? "may have been carried out or not\r\n" : "has changed nothing\r\n"));
 }
 
 void Delivery::close_unknown(std::string_view reason) {
@@ -425,7 +485,7 @@ void Delivery::close_unknown(std::string_view reason) {
 // A node that has refused a command may still serve the next. True: `done` is a read that has
 // overtaken a command on its keys, so its answer is dropped and it waits behind that command.
 bool Delivery::read_too_early(NodeCall& done) {
-  if (!done.read_only || done.failed || done.watched) return false;
+  if (!done.read_only() || done.failed() || done.watching > Watching::kBegins) return false;
   const bool overtook = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
     return call->sequence < done.sequence && share_a_key(*call, done);
   });
@@ -438,10 +498,12 @@ bool Delivery::read_too_early(NodeCall& done) {
 
 // `done` was carried out although something that was sent before it is still to be.
 void Delivery::note_overtaking(const NodeCall& done) {
-  if (done.skipped) return;
+  if (done.watching == Watching::kSkipped) return;
   for (NodeCall* call : waiting_) {
     if (call->sequence > done.sequence || call->overtaken) continue;
-    if (call->read_only && done.read_only) continue;
+    if (call->read_only() && done.read_only()) continue;
+    // If a request that was given up has run, so have the writes that were lost before it.
+    if (call->lost() && done.failed() && done.suspicion == Suspicion::kAlone) continue;
     call->overtaken = share_a_key(*call, done);
   }
 }
@@ -474,7 +536,7 @@ bool Delivery::resend(NodeCall& call, int64_t now_ns) {
   const int64_t limit_ns = nodes_.options().gateway_retry_ms * kNsPerMs;
   const bool is_late = !turned_away && (call.fails_fast || now_ns - call.refused_ns > limit_ns);
   if (call.overtaken || is_late) {
-    if (call.lost) {
+    if (call.lost()) {
       close_unknown("nobody could be asked in time");
     } else {
       give_up(call);
@@ -482,12 +544,12 @@ bool Delivery::resend(NodeCall& call, int64_t now_ns) {
     return true;
   }
   // A WATCH whose transaction is over would spoil the next one on its connection.
-  if (call.watches && !links_.watch.is_on()) links_.unwatch_later();
+  if (call.watching == Watching::kBegins && !links_.watch.is_on()) links_.unwatch_later();
   ++call.attempts;
   if (!turned_away) ++nodes_.context.stats.retries;
   WireBytes bytes = std::move(call.bytes);
   std::string why = call.why, shorter;
-  if (call.blocks && call.command != nullptr) {
+  if (call.blocks() && call.command != nullptr) {
     shorter = with_time_left(*call.command, bytes.view(), (now_ns - call.sent_ns) / kNsPerMs);
   }
   if (try_send(call, shorter.empty() ? bytes.view() : shorter)) return true;
@@ -502,13 +564,29 @@ bool Delivery::resend(NodeCall& call, int64_t now_ns) {
   return false;
 }
 
+// False: another client's suspects are under way. The time for retries does not run while these
+// compute or are answered one after the other, but it does while nodes refuse them.
+bool Delivery::begin_trial() {
+  Nodes::Trial& trial = nodes_.trial;
+  if (trial.of == nullptr || trial.of->in_flight_ == 0 || trial.of->client_.closing()) {
+    trial.of = this;
+    trial.began_ns = now_ns_;
+    return true;
+  }
+  const int64_t from_ns = now_ns_ - trial.began_ns > kTakenNs ? now_ns_ : trial.passed_ns;
+  for (NodeCall* call : waiting_) call->refused_ns = std::max(call->refused_ns, from_ns);
+  return false;
+}
+
 void Delivery::retry(int64_t now_ns) {
   HF_ASSERT(waits_for_retry());  // G2
   now_ns_ = now_ns;
+  const auto suspects = std::ranges::count(waiting_, Suspicion::kAmongOthers, &NodeCall::earlier);
+  if (suspects > 0 && !begin_trial()) return;
   std::vector<NodeCall*> calls = std::exchange(waiting_, {});
   std::ranges::sort(calls, {}, &NodeCall::sequence);
   if (!mutant(Mutant::kRereadBehindWrite)) guard_reads(calls);
-  detours_ = std::ranges::any_of(calls, &NodeCall::turned_away);
+  detours_ = std::ranges::count(calls, Pace::kTurnedAway, &NodeCall::pace) > 0;
   is_named_ = is_named_ || calls.size() > 1;
   // Of one slot, all go to one connection, or those behind wait.
   const std::string nowhere = "-";

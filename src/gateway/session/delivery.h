@@ -11,7 +11,8 @@
 //    knows, the client's connection is closed, which is how clients learn of it.
 // G4 What may have ended the nodes that it was sent to is not sent on and on (kMostLosses). A
 //    script is answered with an error that says so: if its connection were closed, many clients
-//    would connect and send it again.
+//    would connect and send it again. So is a request that has held a node until that was replaced.
+//    If several clients are suspected, their calls are sent again one client at a time.
 // G5 A command that has run is never taken for refused, whatever its reply (refusals.h).
 //
 // Threads: the reactor's only.
@@ -29,6 +30,9 @@
 
 namespace holdfast {
 
+// Whether the reply is the error for a request that has held a node. No part of it may go again.
+bool is_blamed_for_hold(std::string_view reply);
+
 class Delivery final : public ReplySink {
  public:
   class Owner {
@@ -45,7 +49,7 @@ class Delivery final : public ReplySink {
   // All outlive the delivery.
   Delivery(FrontClient& client, Nodes& nodes, ReplyQueue& replies, OwnLinks& links, Owner& owner)
       : client_(client), nodes_(nodes), replies_(replies), links_(links), owner_(owner) {}
-  ~Delivery() override { nodes_.series.give_back(series_, idle()); }
+  ~Delivery() override;
   Delivery(const Delivery&) = delete;
   Delivery& operator=(const Delivery&) = delete;
 
@@ -96,6 +100,7 @@ class Delivery final : public ReplySink {
  private:
   static constexpr uint16_t kMostLosses = 5;        // of a command that does not wait, see G4
   static constexpr uint16_t kMostScriptLosses = 2;  // of one that runs scripts
+  static constexpr uint8_t kMostHolds = 3;          // under any suspicion
 
   void on_reply(NodeCall& call, std::string_view piece, bool done) override;
   void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;
@@ -124,6 +129,9 @@ class Delivery final : public ReplySink {
   void refuse_watched(NodeCall& call, std::string_view why);
   void ask_outcome(NodeCall& call);
   void end_lost_script(NodeCall& call);
+  bool has_held_too_often(NodeCall& call);
+  void end_held(NodeCall& call);
+  bool begin_trial();
   void close_unknown(std::string_view reason);
   bool read_too_early(NodeCall& done);
   void note_overtaking(const NodeCall& done);
@@ -145,6 +153,7 @@ class Delivery final : public ReplySink {
   // When the last and the first of a row of EXECs after WATCH were refused; 0: there is no such
   // row.
   int64_t unwatched_ns_ = 0, first_unwatched_ns_ = 0;
+  uint8_t unwatched_holds_ = 0;  // NodeCall::holds of such EXECs, which the client itself repeats
 
   uint64_t next_sequence_ = 1;
   WriteSeries::Series series_ = nodes_.series.take();

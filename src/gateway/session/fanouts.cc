@@ -30,6 +30,7 @@ Fanout& Fanouts::begin(const CommandPlan& plan) {
   whole.fanout = std::make_unique<Fanout>();
   whole.fanout->whole = &whole;
   whole.fanout->plan = plan;
+  if (plan.waits) whole.fanout->pace = Pace::kLong;
   replies_.append(whole);
   ++nodes_.context.stats.splits;
   return *whole.fanout;
@@ -41,10 +42,9 @@ NodeCall& Fanouts::add_part(Fanout& fanout, SlotId slot) {
   part.command = fanout.whole->command;
   part.scripts = fanout.whole->scripts;
   part.slot = slot;
-  part.read_only = !fanout.plan.writes;
-  part.apart = fanout.plan.waits;
+  part.access = fanout.plan.writes ? CallAccess::kWrite : CallAccess::kRead;
+  part.pace = fanout.pace;
   if (fanout.plan.urgent) part.use = LinkUse::kUrgent;
-  part.blocks = fanout.whole->blocks;
   fanout.parts.push_back(&part);
   ++fanout.left;
   return part;
@@ -66,8 +66,8 @@ void Fanouts::ask_all(Fanout& fanout, bool fails_fast) {
 // Each node is asked for those that it has, as far as is known. It says which it has not (G7).
 // So does a node that is asked for all slots, if it cannot answer for the other nodes.
 void Fanouts::ask_within(Fanout& fanout, const std::vector<SlotRange>& slots) {
-  const bool asks_one =
-      fanout.plan.asks_one && fanout.parts.empty() && nodes_.topology.spans_shards();
+  const bool asks_one = fanout.plan.trait == Trait::kAsksOne && fanout.parts.empty() &&
+                        nodes_.topology.spans_shards();
   std::map<uint16_t, std::vector<SlotRange>> of_nodes;  // 0: nobody has them
   std::vector<SlotRange>* part = nullptr;
   const GatewayNode* before = nullptr;
@@ -88,7 +88,7 @@ void Fanouts::ask_within(Fanout& fanout, const std::vector<SlotRange>& slots) {
   fanout.not_seen = fanout.parts.size();
   for (const auto& [node, of_node] : of_nodes) {
     NodeCall& call = add_part(fanout, of_node[0].first);
-    call.apart = call.apart || spans;
+    if (spans) call.pace = Pace::kLong;
     delivery_.send(call, encode_command({"WITHIN", slots_text(of_node)}) + fanout.request);
   }
 }

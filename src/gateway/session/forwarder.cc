@@ -89,7 +89,8 @@ bool Forwarder::by_keys(const ClientRequest& request) {
   const auto [first, several] = slots_of(client_.settings.db, *request.command, request.args);
   const SlotId home = first < 0 ? topology.any_slot() : static_cast<SlotId>(first);
   if (!several) return to_slot(home, first >= 0, request);
-  const bool spans = topology.spans_shards() && !request.plan->one_slot && !request.blocks;
+  const bool spans =
+      topology.spans_shards() && request.plan->trait != Trait::kOneSlot && !request.blocks;
   return spans ? to_home(home, request) : refuse(request, errors::kCrossSlot);
 }
 
@@ -105,17 +106,15 @@ bool Forwarder::to_slot(SlotId slot, bool keyed, const ClientRequest& request) {
   if (!(waits ? delivery_.is_alone() : delivery_.has_room(node, request.raw.size()))) return false;
   NodeCall& call = delivery_.take_call();
   if (of_device != nullptr) call.hint = of_device->address;
-  call.apart = waits;
-  call.blocks = request.blocks;
-  call.publishes = plan.publishes;
+  if (waits) call.pace = request.blocks ? Pace::kBlocks : Pace::kLong;
+  call.publishes = plan.trait == Trait::kPublish;
   // What is remembered of a write is its own answer, not what a trace makes of it.
   const bool numbered = plan.writes && !request.traced;
   if (keyed && numbered) delivery_.number_write(call);
   if (request.command->has(kNoMandatoryKeys)) {
     if (!keyed && numbered) delivery_.number_at(slot, call);
     call.scripts = request.scripts;
-    call.runs_scripts = true;
-    call.unmarked = !nodes_.are_holdfast();
+    call.runs = nodes_.are_holdfast() ? CallScripts::kMarked : CallScripts::kUnmarked;
   }
   send(call, slot, request.raw, plan.writes);
   if (waits) delivery_.run_alone();
@@ -128,10 +127,10 @@ bool Forwarder::to_home(SlotId slot, const ClientRequest& request) {
   if (!delivery_.is_alone()) return false;
   const bool writes = request.plan->writes;
   NodeCall& call = delivery_.take_call();
-  call.apart = true;
+  call.pace = Pace::kLong;
   if (writes && call.caching == Caching::kYes) call.caching = Caching::kLost;  // It needs a number.
   call.scripts = request.scripts;
-  call.runs_scripts = request.command->has(kNoMandatoryKeys);
+  if (request.command->has(kNoMandatoryKeys)) call.runs = CallScripts::kMarked;
   if (writes && !request.traced) delivery_.number_write(call);
   send(call, slot, request.raw, writes);
   if (writes) wrote_everywhere();
@@ -141,7 +140,7 @@ bool Forwarder::to_home(SlotId slot, const ClientRequest& request) {
 
 void Forwarder::send(NodeCall& call, SlotId slot, std::string_view bytes, bool writes) {
   call.slot = slot;
-  call.read_only = !writes;
+  call.access = writes ? CallAccess::kWrite : CallAccess::kRead;
   if (writes) note_written(slot);
   replies_.append(call);
   delivery_.send(call, bytes);
@@ -175,8 +174,8 @@ void Forwarder::send_to_written(const ClientRequest& request) {
     written.push_back({static_cast<SlotId>(first), static_cast<SlotId>(first + kSlotsOfPart - 1)});
   }
   if (written.empty()) written.push_back({topology.any_slot(), topology.any_slot()});
-  Fanout& fanout = fanouts_.begin({.merge = Merge::kLeast, .waits = true, .writes = false});
-  fanout.whole->blocks = true;
+  Fanout& fanout = fanouts_.begin({.merge = Merge::kLeast, .writes = false});
+  fanout.pace = Pace::kBlocks;
   fanout.request = request.raw;
   if (nodes_.are_holdfast()) {
     fanouts_.ask_within(fanout, written);

@@ -13,7 +13,7 @@ namespace {
 // found.
 std::vector<std::string_view> keys_of(const NodeCall& call) {
   std::vector<std::string_view> keys;
-  if (call.preludes > 0 || call.runs_scripts || call.command == nullptr) return keys;
+  if (call.preludes > 0 || call.runs_scripts() || call.command == nullptr) return keys;
   RequestParser parser;
   std::vector<std::string_view> args;
   std::vector<FoundKey> found;
@@ -56,14 +56,14 @@ void guard_reads(const std::vector<NodeCall*>& calls) {
   std::map<SlotId, FirstWrites> slots;
   for (size_t i = calls.size(); i-- > 0;) {
     NodeCall& call = *calls[i];
-    if (!uses_data(call) || (!call.lost && !slots.contains(call.slot))) continue;
+    if (!uses_data(call) || (!call.lost() && !slots.contains(call.slot))) continue;
     FirstWrites& later = slots[call.slot];
     const std::vector<std::string_view> keys = keys_of(call);
-    if (call.lost) {
+    if (call.lost()) {
       later.any = call.number;
       if (keys.empty()) later.of_unknown_keys = call.number;
       for (const std::string_view key : keys) later.of_key[key] = call.number;
-    } else if (call.read_only && !call.watches) {
+    } else if (call.read_only() && call.watching != Watching::kBegins) {
       uint64_t first = keys.empty() ? later.any : later.of_unknown_keys;
       for (const std::string_view key : keys) {
         if (later.of_key.contains(key)) first = std::min(first, later.of_key[key]);

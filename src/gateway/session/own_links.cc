@@ -37,7 +37,7 @@ BackendOptions OwnLinks::options(int protocol) const {
 }
 
 Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
-  HF_ASSERT(use != LinkUse::kAny);
+  HF_ASSERT(use > LinkUse::kNone);
   for (const Link& link : links_) {
     if (link.node == &node && link.use == use) return *link.backend;
   }

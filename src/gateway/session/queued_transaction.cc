@@ -52,7 +52,7 @@ void QueuedTransaction::watch(CommandArgs keys) {
   Fanout& fanout = fanouts_.begin({.merge = Merge::kOk, .waits = true, .writes = false});
   for (const auto& [slot, words] : by_slot) {
     NodeCall& part = fanouts_.add_part(fanout, slot);
-    part.watches = true;
+    part.watching = Watching::kBegins;
     part.use = LinkUse::kCommands;  // even if it is sent again after the watch has ended
     // The number tells the node who watches, for a home that asks it later.
     if (topology.spans_shards()) delivery_.number_watch(part);
@@ -96,7 +96,7 @@ void QueuedTransaction::add(ClientRequest& request) {
       nodes_.options().resp_query_buffer_bytes) {
     return refuse("ERR this transaction is too large");
   }
-  if (plan.selects) {
+  if (plan.trait == Trait::kSelect) {
     queue_.selected = parse_database(request.args[1]).value_or(queue_.selected);
   } else if (!plan.in_multi) {
     return add_own(request);
@@ -123,9 +123,9 @@ void QueuedTransaction::add(ClientRequest& request) {
   std::ranges::move(request.scripts, std::back_inserter(queue_.scripts));
   if (queue_.slot < 0) queue_.slot = slots.first;
   queue_.bytes.append(request.raw);
-  queue_.writes = queue_.writes || (plan.writes && !plan.selects);
+  queue_.writes = queue_.writes || (plan.writes && plan.trait != Trait::kSelect);
   queue_.runs_scripts = queue_.runs_scripts || command.has(kNoMandatoryKeys);
-  queue_.publishes = queue_.publishes || plan.publishes;
+  queue_.publishes = queue_.publishes || plan.trait == Trait::kPublish;
   queue_.roams = queue_.roams || request.roams;
   ++queue_.count;
   replies_.owe_queued();
@@ -136,7 +136,7 @@ void QueuedTransaction::add_own(const ClientRequest& request) {
   if (plan.every_slot || plan.route == CommandRoute::kScan) {
     (plan.writes ? queue_.writes_all_slots : queue_.reads_all_slots) = true;
   }
-  queue_.changes_tracking = queue_.changes_tracking || plan.changes_tracking;
+  queue_.changes_tracking = queue_.changes_tracking || plan.trait == Trait::kChangesTracking;
   queue_.own.push_back({queue_.count, database(), {request.args.begin(), request.args.end()}});
   queue_.own_bytes += request.raw.size();
   replies_.owe_queued();
@@ -207,10 +207,10 @@ void QueuedTransaction::send(const Queue& queue, bool spans, std::string* result
   call.scripts = queue.scripts;
   call.preludes = queue.count + (queue.selected >= 0 ? 2 : 1) + (checks_watch ? 1 : 0);
   call.preludes_owed = replies_.take_owed();
-  call.watched = watch.is_on();
-  call.runs_scripts = queue.runs_scripts;
+  if (watch.is_on()) call.watching = Watching::kDepends;
+  if (queue.runs_scripts) call.runs = CallScripts::kMarked;
   call.publishes = queue.publishes;
-  call.apart = spans;
+  if (spans) call.pace = Pace::kLong;
   call.result = result;
   call.silent = call.silent || result != nullptr;
   const bool has_keys = queue.slot >= 0 || checks_watch;

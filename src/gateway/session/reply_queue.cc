@@ -18,7 +18,7 @@ ReplyQueue::~ReplyQueue() {
     const Backend* backend = call->backend;
     if (backend == nullptr) return nodes_.context.calls.give_back(call);
     Backend::abandon(*call);
-    if (call->blocks) nodes_.drop_pooled(*backend);
+    if (call->blocks()) nodes_.drop_pooled(*backend);
   };
   while (first_ != nullptr) {
     NodeCall* call = std::exchange(first_, first_->next_of_session);
@@ -48,10 +48,10 @@ void ReplyQueue::write_queued() {
 }
 
 void ReplyQueue::keep(std::string_view whole) {
-  HF_ASSERT(first_ != nullptr && !first_->done);
+  HF_ASSERT(first_ != nullptr && !first_->done());
   NodeCall& call = *nodes_.context.calls.take();
   call.reply = whole;
-  call.done = true;
+  call.progress = ReplyProgress::kDone;
   kept_bytes_ += whole.size();
   append(call);
 }
@@ -59,7 +59,8 @@ void ReplyQueue::keep(std::string_view whole) {
 uint64_t ReplyQueue::take_piece(NodeCall& call, std::string_view piece) {
   Output& output = client_.output;
   if (&call == first_ && !call.silent) {
-    if (!std::exchange(call.streamed, true)) reply_start_ = output.position();
+    if (!call.streamed()) reply_start_ = output.position();
+    call.progress = ReplyProgress::kStreamed;
     output.append(piece);
     client_.flush_soon();
     return std::min(output.position() - reply_start_, output.unsent_bytes());
@@ -71,14 +72,14 @@ uint64_t ReplyQueue::take_piece(NodeCall& call, std::string_view piece) {
 }
 
 void ReplyQueue::forget(NodeCall& call) {
-  HF_ASSERT(!call.streamed && kept_bytes_ >= call.reply.size());  // G1
+  HF_ASSERT(!call.streamed() && kept_bytes_ >= call.reply.size());  // G1
   kept_bytes_ -= call.reply.size();
   call.reply.clear();
 }
 
 void ReplyQueue::finish(NodeCall& call) {
-  HF_ASSERT(!call.done);
-  call.done = true;
+  HF_ASSERT(!call.done());
+  call.progress = ReplyProgress::kDone;
   if (call.result != nullptr) {
     kept_bytes_ -= call.reply.size();
     *call.result = std::exchange(call.reply, {});
@@ -89,7 +90,7 @@ void ReplyQueue::finish(NodeCall& call) {
 // Moves what is complete at the head of the line into the output.
 void ReplyQueue::advance() {
   Output& output = client_.output;
-  while (first_ != nullptr && first_->done) {
+  while (first_ != nullptr && first_->done()) {
     NodeCall* call = std::exchange(first_, first_->next_of_session);
     if (!call->reply.empty()) output.append(call->reply);
     kept_bytes_ -= call->reply.size();
@@ -102,7 +103,7 @@ void ReplyQueue::advance() {
     kept_bytes_ -= due.mapped().size();
     pushes_.append(due.mapped());
   }
-  if (!pushes_.empty() && holds_pushes_ == 0 && (first_ == nullptr || !first_->streamed)) {
+  if (!pushes_.empty() && holds_pushes_ == 0 && (first_ == nullptr || !first_->streamed())) {
     output.append(std::exchange(pushes_, {}));
   }
   if (first_ != nullptr && !first_->silent && !first_->reply.empty()) {  // It has begun to come.
@@ -120,7 +121,7 @@ void ReplyQueue::check_limit(uint64_t of_this, bool is_push) {
 
 void ReplyQueue::push(std::string_view frame) {
   if (client_.closing()) return;
-  if (holds_pushes_ > 0 || (first_ != nullptr && first_->streamed)) {
+  if (holds_pushes_ > 0 || (first_ != nullptr && first_->streamed())) {
     pushes_.append(frame);
   } else {
     client_.output.append(frame);
@@ -132,7 +133,7 @@ void ReplyQueue::push(std::string_view frame) {
 // A command that goes apart is alone, and may wait for ever.
 void ReplyQueue::push_behind_replies(std::string_view frame, uint64_t behind) {
   const bool is_due =
-      first_ == nullptr || first_->sequence > behind || (first_ == last_ && first_->apart);
+      first_ == nullptr || first_->sequence > behind || (first_ == last_ && first_->apart());
   if (is_due || holds_pushes_ > 0 || client_.closing()) return push(frame);
   if (behind == UINT64_MAX) {
     keep(frame);

@@ -27,7 +27,9 @@ void GatewaySession::refuse(const Command* command, std::string_view reason) {
 // not run outside of their transaction or in another database, so the connection ends.
 void GatewaySession::refuse_as_told(const ClientRequest& request, std::string_view error) {
   refuse(request.command, error);
-  if (request.plan->sets_state && invites_retry(error)) close_after_reply();
+  const Trait trait = request.plan->trait;
+  if ((trait == Trait::kSelect || trait == Trait::kMulti) && invites_retry(error))
+    close_after_reply();
 }
 
 GatewaySession::Verdict GatewaySession::hold() {
@@ -98,7 +100,7 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
   const bool needs_turn = request.plan->route != CommandRoute::kHere && !request.plan->urgent;
   if (gateway.busy_node != nullptr && needs_turn) return hold();
   if (const Verdict verdict = await_map(request); verdict != Verdict::kGoes) return verdict;
-  if (request.plan->describes_cluster && nodes.options().gateway_standalone) {
+  if (request.plan->trait == Trait::kDescribesCluster && nodes.options().gateway_standalone) {
     request.plan = &gateway.plans().of(command, true);
   }
   if (request.traced && request.queued) return refused(errors::kTraceInMulti);
@@ -106,6 +108,9 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
     return refused("ERR TRACE takes commands on keys that do not block, outside of transactions");
   }
   if (request.queued) return Verdict::kGoes;
+  if (probes_for_sentinel(*this, request)) {
+    return refused("ERR this connection is used for data: send SENTINEL MASTERS on a new one");
+  }
   if (awaits_subscribers(request)) return hold();
   if (request.plan->here != nullptr && request.plan->route == CommandRoute::kHere &&
       !delivery.keeps_order(-1, false)) {
@@ -119,7 +124,7 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
 // subscriptions do not count, because a steady stream of them would hold the request for ever.
 bool GatewaySession::awaits_subscribers(const ClientRequest& request) {
   const bool publishes = request.command->has(kPubSub) && request.command->has(kMayReplicate);
-  if (!publishes && !request.plan->counts_subscribers) return false;
+  if (!publishes && request.plan->trait != Trait::kCountsSubscribers) return false;
   if (unheard_since_ns_ == 0) unheard_since_ns_ = nodes.clock().mono_ns();
   const auto channel = publishes ? std::optional(request.args[1]) : std::nullopt;
   if (gateway.is_about_to_hear(channel, unheard_since_ns_)) return true;
@@ -285,12 +290,11 @@ Async<std::string> GatewaySession::ask(std::string question, Question how) {
   call.silent = true;
   call.result = &answer;
   call.use = how.use;
-  call.of_gateway = how.of_gateway;
-  call.apart = how.apart || how.use != LinkUse::kAny;
+  if (how.apart || how.use > LinkUse::kNone) call.pace = Pace::kLong;
   call.fails_fast = how.fails_fast;
   call.selects = how.selects;
   call.preludes = how.preludes;
-  call.runs_scripts = how.runs_scripts;
+  if (how.runs_scripts) call.runs = CallScripts::kMarked;
   call.scripts = std::move(how.scripts);
   if (how.writes) delivery.number_write(call);
   forwarder.send(call, how.slot.value_or(nodes.topology.any_slot()), question, how.writes);
@@ -359,7 +363,7 @@ Question GatewaySession::as_gateway() const {
   const bool lacks_rights = !user->unrestricted() && nodes.options().gateway_user.empty() &&
                             shared.users.contains("default");
   if ((links.has_user() || lacks_rights) && !shared.key.empty()) return {.use = LinkUse::kItself};
-  return {.of_gateway = true};
+  return {.use = LinkUse::kNone};
 }
 
 }  // namespace holdfast

@@ -118,7 +118,8 @@ bool GatewaySession::waits_for_others() const {
   if (steps.is_waiting()) return steps.unblock != nullptr || subscriber != nullptr;
   if (!is_blocked()) return false;
   const NodeCall& call = *replies.first();
-  return !call.withdrawn || (call.backend->connected() && !call.backend->has_features());
+  return call.pace != Pace::kCalledOff ||
+         (call.backend->connected() && !call.backend->has_features());
 }
 
 // A pop that need not wait is answered, as at a server. Any further input tells its node not to
@@ -127,7 +128,7 @@ void GatewaySession::input_ends() {
   if (steps.is_waiting() || !is_blocked()) return;
   NodeCall& call = *replies.first();
   if (call.backend == nullptr || !nodes.are_holdfast() || last_command->on_device()) return;
-  if (!std::exchange(call.withdrawn, true)) {
+  if (std::exchange(call.pace, Pace::kCalledOff) != Pace::kCalledOff) {
     call.backend->ask(encode_command({"GATEWAY", "FEATURES"}), {});
   }
 }

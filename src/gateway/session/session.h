@@ -38,7 +38,6 @@ class WholeCopy;
 struct Question {
   std::optional<SlotId> slot = {};  // of the node that is asked; by default it is the hub
   LinkUse use = LinkUse::kAny;
-  bool of_gateway = false;
   bool writes = false;
   bool apart = false;
   bool fails_fast = false;
@@ -105,6 +104,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool default_is_named = false;
   uint64_t redirects_to = 0;              // a client of another gateway that is known to exist
   bool hears_other_gateways = false;      // It may be sent invalidations from there.
+  bool probes_without_config = false;     // see probes_for_sentinel()
   std::set<uint64_t> named_scripts;       // the serials of all that it has named
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
 

@@ -21,7 +21,12 @@ constexpr std::string_view kOff[] = {"unsubscribe", "punsubscribe", "sunsubscrib
 constexpr int64_t kAgainMs = 20;
 // So long, SUBSCRIBE waits for a node that serves nothing, and PUBLISH for a SUBSCRIBE.
 constexpr int64_t kMomentNs = 200 * kNsPerMs;
-constexpr size_t kMostHeldBytes = 32 << 20;
+
+uint64_t max_held_bytes(const Options& options) {
+  constexpr uint64_t kLeast = 32 << 20;
+  const OutputLimit& limit = options.resp_output_limits[static_cast<size_t>(ClientClass::kPubSub)];
+  return limit.hard_bytes == 0 ? UINT64_MAX : std::max(limit.hard_bytes, kLeast);
+}
 
 bool relays(const Nodes& nodes) {
   const Topology& topology = nodes.topology;
@@ -283,7 +288,7 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
     if (!link.fence) return deliver(frame);
     fences_.at(*link.fence).held.emplace_back(frame);
     held_bytes_ += frame.size();
-    if (held_bytes_ > kMostHeldBytes) client_.close_after_reply();
+    if (held_bytes_ > max_held_bytes(nodes_.options())) client_.close_after_reply();
     return;
   }
   if (type.text == "sunsubscribe") {  // A Redis says so by itself when the slot has left it.
@@ -389,7 +394,7 @@ void Subscriber::deliver(std::string_view frame) {
                                               : Kind::kShard;
   if (!early_.empty() || (!asked_.empty() && asked_.contains({kind, std::string(name.text)}))) {
     held_bytes_ += early_.emplace_back(frame).size();
-    if (held_bytes_ > kMostHeldBytes) client_.close_after_reply();
+    if (held_bytes_ > max_held_bytes(nodes_.options())) client_.close_after_reply();
     return;
   }
   if (!client_.subscribed() || !client_.subscriptions->of(kind).contains(name.text)) return;

@@ -39,6 +39,7 @@ constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.
 constexpr std::string_view kCommandsOf02 =
     " before gateway|features gateway|fence gateway|for gateway|gathered gateway|listen "
     "gateway|ready gateway|resume sentinel shard|upgrade ";
+constexpr std::string_view kCommandsOf03 = " gateway|accept gateway|meet shard|found ";
 
 bool is_listed(std::string_view list, const std::string& name) {
   return list.find(" " + name + " ") != std::string_view::npos;
@@ -371,9 +372,11 @@ std::string AclSelector::ambiguous_rule(bool enclosed) const {
   return text.substr(begin, end + 1 - begin);
 }
 
-std::string AclSelector::rule_of_02() const {
-  const auto found = std::ranges::find_if(rules_, [](const std::string& rule) {
+std::string AclSelector::rule_newer_than(StoreFormat format) const {
+  const auto found = std::ranges::find_if(rules_, [format](const std::string& rule) {
     const std::string name = rule.substr(1);
+    if (is_listed(kCommandsOf03, name)) return format < StoreFormat::kOf03;
+    if (format >= StoreFormat::kOf02) return false;
     return is_covered(kCommandsOf02, name) || (is_absent(name) && !is_listed(kAbsent, name));
   });
   return found == rules_.end() ? std::string() : *found;

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/store_format.h"
 #include "resp/command_table.h"
 
 namespace holdfast {
@@ -110,8 +111,8 @@ class AclSelector {
   // A rule whose end could not be told in describe(); empty if there is none. `enclosed`: that text
   // will stand in parentheses.
   std::string ambiguous_rule(bool enclosed) const;
-  // A rule that releases before 0.2.0 do not know; empty if there is none.
-  std::string rule_of_02() const;
+  // A rule that some release which opens that format does not know; empty if there is none.
+  std::string rule_newer_than(StoreFormat format) const;
 
  private:
   enum Access : uint8_t { kRead = 1, kWrite = 2, kReadWrite = 3 };

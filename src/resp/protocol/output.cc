@@ -1,6 +1,8 @@
 // See output.h.
 #include "resp/protocol/output.h"
 
+#include <malloc.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <new>
@@ -47,12 +49,15 @@ size_t Output::used(size_t chunk) const {
 
 void Output::add_chunk(size_t size) {
   if (size > end_at_ || appended_ > end_at_ - size) throw ReplyTooLong{};
-  const size_t capacity = std::max(size, kChunkBytes);
+  size_t capacity = std::max(size, kChunkBytes);
   if (bounded() && !allowance_.covers(owned_ + capacity)) throw ReplyTooLong{};
   char* data =
       capacity == kChunkBytes ? spare_chunks.take() : static_cast<char*>(std::malloc(capacity));
   if (data == nullptr) throw std::bad_alloc();
   prefer_large_pages(data, capacity);
+  // The allocator rounds a size up, and whatever a client is not charged for counts as data. The
+  // allowance of a single reply goes by its own bytes, so that rounding refuses none.
+  if (capacity > kChunkBytes && !bounded()) capacity = malloc_usable_size(data);
   owned_ += capacity;
   push_chunk({data, 0, capacity, nullptr});
 }

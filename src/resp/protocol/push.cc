@@ -1,6 +1,8 @@
 // See push.h.
 #include "resp/protocol/push.h"
 
+#include <malloc.h>
+
 #include <utility>
 
 #include "base/held_memory.h"
@@ -17,15 +19,16 @@ void append_number(char kind, uint64_t number, std::string* out) {
 
 }  // namespace
 
-// A long message is counted here, once, and not by each client that has still to read it.
+// A long message is counted here, once, and not by each client that has still to read it. The
+// allocator rounds its size up, and whatever is not counted here would count as data.
 Bytes Push::share(std::string message) {
   if (message.size() < Output::kWorthSharing) {
     return std::make_shared<const std::string>(std::move(message));
   }
   struct Counted {
     explicit Counted(std::string its_text) : text(std::move(its_text)) {}
-    const std::string text;
-    const HeldMemory held{text.capacity(), HeldMemory::kMessage};
+    std::string text;
+    const HeldMemory held{sizeof(Counted) + malloc_usable_size(text.data()), HeldMemory::kMessage};
   };
   const auto counted = std::make_shared<const Counted>(std::move(message));
   return {counted, counted->text};

@@ -124,7 +124,7 @@ void within(CommandContext& c) {
   size_t count = 0;  // Repeated ranges would make the next command take any time and memory.
   for (const SlotRange& range : *slots) count += size_t{1} + range.last - range.first;
   if (!parsed || count > kSlotCount) return c.client.close_now("slots that are none");
-  session_of(c).within = std::move(slots);
+  c.origin.request.slots = std::move(slots);
 }
 
 constexpr uint32_t kConnectionAnyTime =

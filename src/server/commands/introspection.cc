@@ -54,7 +54,7 @@ void reply_find_keys(Call& c, const KeySpec& key) {
   const bool relative = key.last < 0 || key.find == KeySpec::kKeyword;
   number("lastkey", relative ? key.last : key.last - key.first);
   number("keystep", key.step);
-  number("limit", key.limit);
+  number("limit", key.limit == 1 ? 0 : key.limit);  // Redis says 0 for all of them.
 }
 
 void reply_begin_search(Call& c, const KeySpec& key) {

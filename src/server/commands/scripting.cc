@@ -104,12 +104,6 @@ uint32_t script_flags(Server& server, Shard* shard, const Command& command,
   return function == nullptr ? 0 : function->flags;
 }
 
-bool declares_no_writes(Server& server, const Command& command,
-                        std::span<const std::string_view> args) {
-  return command.spec.name.starts_with("eval") &&
-         (script_flags(server, nullptr, command, args) & kScriptNoWrites) != 0;
-}
-
 namespace {
 
 // --- SCRIPT ---

@@ -10,9 +10,6 @@ namespace holdfast {
 bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys,
                       std::span<const std::string_view>* args,
                       std::string_view no_number = errors::kNotInteger);
-// The call runs a script of EVAL's that says of itself that it writes nothing.
-bool declares_no_writes(Server& server, const Command& command,
-                        std::span<const std::string_view> args);
 // The ScriptFlags of what EVAL, FCALL or their like would run; 0 if there is no such script.
 // `shard`: whose functions count; null means any.
 uint32_t script_flags(Server& server, Shard* shard, const Command& command,

@@ -70,7 +70,9 @@ void exec_command(CommandContext& c) {
     return c.reply.null_array();
   }
   // A transaction that starts over needs its watches again.
-  if (!c.origin.may_span_shards()) c.server.watched_keys().unwatch_all(transaction);
+  if (!c.origin.may_span_shards() && !c.origin.request.nesting.may_prepare) {
+    c.server.watched_keys().unwatch_all(transaction);
+  }
   const uint64_t start = c.reply.output().position();
   c.reply.array(transaction.commands().size());
   size_t number = 0;
@@ -78,7 +80,7 @@ void exec_command(CommandContext& c) {
     ++number;
     const ReplyWriter::Mark mark = c.reply.mark();
     run_queued(c, *queued.command, transaction.args(queued));
-    if (c.reaches_out()) return;
+    if (c.starts_over()) return;
     if (!c.executor.rollback().active()) continue;
     if (const std::optional<std::string> error = c.reply.error_at(mark)) {
       c.reply.output().rewind(start);

@@ -13,6 +13,7 @@
 #include "replica/transport/message_codec.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/commands/data/collection_scan.h"
+#include "server/request/preparation.h"
 #include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
 
@@ -43,28 +44,6 @@ void emit_all(Shard& shard, std::string_view effects) {
 
 // The call's request is sent again alone if it is refused as too large.
 bool is_one_of_several(const ShardCall& call) { return call.brief && !call.in_script; }
-
-// What the call would read from the device, apart from the keys that are `counted` already.
-uint64_t cold_bytes_of(Keyspace& keyspace, const ShardCall& call, const Command* command,
-                       KeyNames* counted) {
-  const bool copies = call.kind == ShardCall::kLend || call.kind == ShardCall::kRunWithLent;
-  if (!copies && (command == nullptr || !command->reads_values)) return 0;
-  uint64_t bytes = 0;
-  for (const LockedKey& key : call.keys) {
-    const Object* object = keyspace.find(key.db, keyspace.key(key.name));
-    if (object == nullptr) continue;
-    uint64_t own = 0;
-    if (object->cold()) {
-      const Object::ColdSize size = object->cold_size();
-      if (copies || !command->reads_length || size.length == 0) own = size.bytes;
-    } else if (const Parts* pages = pages_of(*object, keyspace.limits());
-               pages != nullptr && (copies || command->walks_pages)) {
-      for (const Part* page : keyspace.parts().cold_pages_if_short(*pages)) own += page->size;
-    }
-    if (own > 0 && counted->emplace(key.db, key.name).second) bytes += own;
-  }
-  return bytes;
-}
 
 // A trial cannot rename a value by its name, as the log can, so RENAME copies it too. A request
 // that is one of several is sent again alone, and then may need no trial.
@@ -130,7 +109,7 @@ const Command* BranchRunner::command_of(const ShardCall& call) const {
 }
 
 // A settlement cannot be refused, so everything that could hold a write up is checked here.
-// As on a single server, a script that has begun to write is not stopped for want of memory.
+// An older home does not say that its script has begun to write, but the branch may have seen it.
 std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_written) const {
   const Command* command = command_of(call);
   if (command == nullptr && has_command(call)) {
@@ -141,11 +120,12 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_
   }
   const bool applies = call.kind == ShardCall::kApply;
   if (!applies && (command == nullptr || !command->has(kWrite))) return {};
-  if (shard.engine().removed()) return std::string(errors::kStoreRemoved);
-  const bool grows = applies || command->has(kDenyOom);
-  if (grows && !has_written && host_.memory.out_of_memory())
-    return std::string(errors::kOutOfMemory);
-  if (grows && shard.engine().out_of_space()) return std::string(errors::kDeviceFull);
+  uint32_t flags = applies ? kWrite | kNeedsRoom : command->flags;
+  const bool grows = (flags & kDenyOom) != 0;
+  if (call.despite_memory || has_written) flags &= ~kDenyOom;
+  if (call.despite_device) flags &= ~kFillsDevice;
+  const std::string_view no_room = host_.admission.refusal(&shard, flags);
+  if (!no_room.empty()) return std::string(no_room);
   const bool is_short = (shard.wants_pause() && !shard.engine().out_of_space()) ||
                         shard.indexes_behind || (grows && host_.memory.holds_up_writes());
   if (host_.client.front.paused(host_.client.clients().clock().wall_ms()) ||
@@ -160,60 +140,74 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_
   return {};
 }
 
+// The words of a call that borrows also name keys of other shards, so it needs copies of its own.
+void BranchRunner::add_needs(const ShardCall& call, Needs* needs) const {
+  if (call.kind == ShardCall::kLend || call.kind == ShardCall::kRunWithLent) {
+    for (const LockedKey& key : call.keys) needs->add_copy(key.db, key.name);
+  } else if (const Command* command = command_of(call)) {
+    needs->add_kept(*command, call.words, call.db);
+  }
+}
+
 // All values of a round are in memory at once, so several requests may bring in only a few.
-bool BranchRunner::reads_too_much(Keyspace& keyspace, std::span<const ShardCall> calls) const {
-  if (!keyspace.cold().may_exist() && keyspace.parts().cold_count() == 0) return false;
-  KeyNames counted;
-  uint64_t bytes = 0;
+bool BranchRunner::reads_too_much(Shard& shard, std::span<const ShardCall> calls) const {
+  if (!has_cold_data(shard)) return false;
+  Needs needs(host_.executor.shards(), Needs::Caller::kTransactionOrScript);
   for (const ShardCall& call : calls) {
-    if (is_one_of_several(call)) bytes += cold_bytes_of(keyspace, call, command_of(call), &counted);
+    if (is_one_of_several(call)) add_needs(call, &needs);
   }
-  return bytes > kMostBriefBytes;
+  return needs.cold_bytes > kMostBriefBytes;
 }
 
-// The words of a call that borrows also name keys of other shards, so its own are fetched as for
-// DUMP. Nothing is fetched beyond a bound, because the trial will probably be refused before that.
-size_t BranchRunner::fetch(Shard& shard, std::span<const ShardCall> calls,
-                           const Participant::Waker& waker) const {
-  Keyspace& keyspace = shard.keyspace();
-  if (!keyspace.cold().may_exist() && keyspace.parts().cold_count() == 0) return 0;
-  if (reads_too_much(keyspace, calls)) return 0;
-  const Command& dump = *host_.client.clients().commands().find("dump");
-  size_t awaited = 0;
-  KeyNames counted;
-  uint64_t bytes = 0;
+// Nothing is fetched beyond a bound, because the trial will probably be refused before that. A
+// branch has its locks by now, so it does not wait for room in memory as a session does.
+bool BranchRunner::prepare(Shard& shard, std::span<const ShardCall> calls,
+                           Participant::Preparing& state) const {
+  if (!has_cold_data(shard) || reads_too_much(shard, calls)) return true;
+  Needs needs(host_.executor.shards(), Needs::Caller::kTransactionOrScript);
   for (const ShardCall& call : calls) {
-    const Command* command = command_of(call);
-    if (bytes > Drafts::kMaxBytes || copies_too_much(keyspace, call, command, Drafts::kMaxBytes))
+    if (needs.cold_bytes > Drafts::kMaxBytes ||
+        copies_too_much(shard.keyspace(), call, command_of(call), Drafts::kMaxBytes)) {
       break;
-    bytes += cold_bytes_of(keyspace, call, command, &counted);
-    if (call.kind == ShardCall::kRun && command != nullptr) {
-      const std::vector<std::string_view> args(call.words.begin(), call.words.end());
-      awaited += host_.fetch_values(call.db, *command, args, waker);
-    } else if (call.kind == ShardCall::kLend || call.kind == ShardCall::kRunWithLent) {
-      for (const LockedKey& key : call.keys) {
-        const std::string_view args[] = {"dump", key.name};
-        awaited += host_.fetch_values(key.db, dump, args, waker);
-      }
     }
+    add_needs(call, &needs);
   }
-  return awaited;
+  if (needs.empty() && state.preparation == nullptr) return true;
+  return preparation(state).step(needs, true) == Preparation::State::kReady;
 }
 
-std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
-                              std::vector<CallResult>* results) {
-  if (calls.empty()) return {};
+Preparation& BranchRunner::preparation(Participant::Preparing& state) const {
+  if (state.preparation == nullptr) {
+    state.preparation = std::make_unique<Preparation>(host_.reactor, host_.memory, state.waker());
+  }
+  return static_cast<Preparation&>(*state.preparation);
+}
+
+std::optional<std::string> BranchRunner::run(Shard& shard, std::span<const ShardCall> calls,
+                                             Participant::Preparing& state, BranchWork& work,
+                                             std::vector<CallResult>* results) {
+  if (calls.empty()) return std::string();
   std::string error;
   for (const ShardCall& call : calls) {
     if (error = refusal(shard, call, call.in_script && !work.effects.empty()); !error.empty())
       return error;
   }
-  if (reads_too_much(shard.keyspace(), calls)) return std::string(kTooLargeForShards);
+  if (reads_too_much(shard, calls)) return std::string(kTooLargeForShards);
   Front& front = host_.client.front;
   shard.begin_command(work.now_ms);
   shard.begin_undoable(&tried_);
+  may_start_over_ = state.preparation == nullptr || preparation(state).may_start_over();
+  const size_t effects = work.effects.size(), messages = work.messages.size();
+  const auto relayed = std::ssize(work.relayed);
+  bool waits = false;
   try {
     error = try_calls(shard, calls, work, results);
+  } catch (const PageIsCold& cold) {
+    preparation(state).meet(shard.keyspace().parts(), *cold.page);
+    work.effects.resize(effects);
+    work.messages.resize(messages);
+    work.relayed.erase(work.relayed.begin() + relayed, work.relayed.end());
+    waits = true;
   } catch (const ValueUnreadable&) {
     error = errors::kUnreadable;
   } catch (const ValueTooLarge&) {
@@ -223,6 +217,7 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
   }
+  shard.keyspace().parts().defer_reads(host_.origin.request.nesting.meets_pages = false);
   shard.undo_effects();
   std::string().swap(tried_);
   host_.origin.looked_for = nullptr;
@@ -230,7 +225,7 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   front.pubsub().take_held();
   front.relay().take_pending();
   host_.executor.take_cut_short();
-  return error;
+  return waits ? std::nullopt : std::optional(std::move(error));
 }
 
 std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
@@ -367,7 +362,10 @@ void BranchRunner::run_command(CommandContext& outer, const ShardCall& call, Cal
   const bool is_bounded =
       is_one_of_several(call) && command.has(kWrite) && parts.has_room(kMostBriefBytes);
   const PartStore::OtherLimit limit(parts, is_bounded ? kMostBriefBytes : parts.limit());
+  bool& meets_pages = host_.origin.request.nesting.meets_pages;
+  parts.defer_reads(meets_pages = may_start_over_ && call.kind == ShardCall::kRun);
   host_.executor.run_nested(outer, outer.reply, command, args, call.in_script);
+  parts.defer_reads(meets_pages = false);
   count_result(outer.reply.output().unsent_bytes());
   outer.reply.output().copy_to(&result->reply);
   outer.reply.output().clear();

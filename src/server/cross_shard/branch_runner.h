@@ -6,12 +6,14 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "base/allowance.h"
 #include "replica/transactions/participant.h"
+#include "server/admission.h"
 #include "server/executor.h"
 #include "server/memory_limit.h"
 #include "server/watched_keys.h"
@@ -30,32 +32,32 @@ class BranchRunner {
  public:
   struct Host {
     Server& server;
+    Reactor& reactor;
     const ServerHooks& node;
     Executor& executor;
     Router& router;
     MemoryLimit& memory;
+    const Admission& admission;
     const WatchedKeys& watched_keys;
     // The client in whose name the commands run. The home has checked the real client's rights.
     FrontClient& client;
     CallOrigin& origin;
-    // See Server::fetch_values().
-    std::function<size_t(int db, const Command&, std::span<const std::string_view>,
-                         const Participant::Waker&)>
-        fetch_values;
   };
 
   explicit BranchRunner(const Host& host) : host_(host) {}
 
   // See Participant::Hooks.
-  size_t fetch(Shard& shard, std::span<const ShardCall> calls,
-               const Participant::Waker& waker) const;
-  std::string run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
-                  std::vector<CallResult>* results);
+  bool prepare(Shard& shard, std::span<const ShardCall> calls, Participant::Preparing& state) const;
+  std::optional<std::string> run(Shard& shard, std::span<const ShardCall> calls,
+                                 Participant::Preparing& state, BranchWork& work,
+                                 std::vector<CallResult>* results);
   void publish(BranchWork& work) const;
 
  private:
   std::string refusal(Shard& shard, const ShardCall& call, bool has_written) const;
-  bool reads_too_much(Keyspace& keyspace, std::span<const ShardCall> calls) const;
+  Preparation& preparation(Participant::Preparing& state) const;
+  void add_needs(const ShardCall& call, Needs* needs) const;
+  bool reads_too_much(Shard& shard, std::span<const ShardCall> calls) const;
   std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
                         std::vector<CallResult>* results);
   CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work);
@@ -65,7 +67,8 @@ class BranchRunner {
   const Command* command_of(const ShardCall& call) const;
 
   const Host host_;
-  std::string tried_;  // the effects of the call that is being tried
+  bool may_start_over_ = false;  // The trial ends at a cold page, and is made again.
+  std::string tried_;            // the effects of the call that is being tried
   const Allowance::Spare spare_ = spare_for_replies(host_.executor, host_.node);
   struct Results {
     size_t bytes = 0;

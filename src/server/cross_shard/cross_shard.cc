@@ -32,15 +32,8 @@ CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
     : sender(shard, all.links_),
       participant(
           all.reactor_, shard, sender,
-          {.fetch =
-               [&all, &shard](std::span<const ShardCall> calls, const Participant::Waker& waker) {
-                 return all.runner_.fetch(shard, calls, waker);
-               },
-           .run =
-               [&all, &shard](std::span<const ShardCall> calls, BranchWork& work,
-                              std::vector<CallResult>* results) {
-                 return all.runner_.run(shard, calls, work, results);
-               },
+          {.prepare = std::bind_front(&BranchRunner::prepare, &all.runner_, std::ref(shard)),
+           .run = std::bind_front(&BranchRunner::run, &all.runner_, std::ref(shard)),
            .serves = [&all, &shard](SlotId slot) { return all.shards_.serving(slot) == &shard; },
            .settled = [&all](BranchWork& work) { all.runner_.publish(work); },
            .wake = all.hooks_.wake,

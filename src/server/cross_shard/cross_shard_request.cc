@@ -175,7 +175,7 @@ void CrossShardRequest::expect_room(size_t bytes) {
 // Like run_queue(), this returns whether the effects are to be kept.
 bool CrossShardRequest::run_alone() {
   const Command& command = context_.command;
-  reply_ = run_one(context_, command, args_, context_.reply.protocol()).value_or("");
+  reply_ = run_one(context_, command, args_, command.flags, context_.reply.protocol()).value_or("");
   // DBSIZE comes alone only behind WITHIN, whose reply begins with the slots left out.
   if (command.on_all_keys() && reply_.starts_with(':')) reply_.insert(0, "*2\r\n$0\r\n\r\n");
   return !reply_.starts_with('-') || (!rolls_back_ && command.has(kNoMandatoryKeys));
@@ -227,7 +227,7 @@ bool CrossShardRequest::run_queue() {
                !denied.empty()) {
       reply = "-" + denied + "\r\n";
     } else {
-      reply = run_one(c, command, args, c.reply.protocol());
+      reply = run_one(c, command, args, command.flags, c.reply.protocol());
     }
     if (!reply || i != done_ || !attempt().knows_all()) continue;
     if (rolls_back_ && reply->starts_with('-')) {
@@ -244,7 +244,8 @@ bool CrossShardRequest::run_queue() {
 
 CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Command& command,
                                                     std::span<const std::string_view> args,
-                                                    int protocol, bool drops_reply) {
+                                                    uint32_t flags, int protocol,
+                                                    bool drops_reply) {
   const std::string& name = command.full_name;
   if (name == "unwatch" || name == "atomic" || name == "gateway|gathered") return "+OK\r\n";
   if (command.has(kNoMandatoryKeys)) return run_script(command, args);
@@ -256,11 +257,14 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   // A deferred call is brief, which older versions do not understand.
   const bool in_script = &c != &context_;
   const bool may_defer = in_script && host_.node.cluster_map()->allows(StoreFormat::kOf02);
+  const bool tells_room = host_.node.cluster_map()->allows(StoreFormat::kOf03);
   ShardCalls calls(attempt(), c.client.clients().commands(),
                    {.db = static_cast<DbId>(c.client.settings.db),
                     .resp3 = protocol == 3,
                     .in_script = in_script,
-                    .brief = is_gathered() || group_->is_shared()},
+                    .brief = is_gathered() || group_->is_shared(),
+                    .despite_memory = tells_room && (flags & kDenyOom) == 0,
+                    .despite_device = tells_room && (flags & kFillsDevice) == 0},
                    may_defer);
   const bool defers =
       drops_reply && (command.has(kWrite) || command.has(kMayReplicate)) && calls.may_defer();
@@ -297,12 +301,12 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
 
 // Each command of the script is run like a request of its own, once for each of its rounds.
 std::string CrossShardRequest::call(CommandContext& script, const Command& command,
-                                    std::span<const std::string_view> args, ReplyWriter& reply,
-                                    bool drops_reply) {
+                                    std::span<const std::string_view> args, uint32_t flags,
+                                    ReplyWriter& reply, bool drops_reply) {
   constexpr size_t kMostLockBytes = 256 << 20;
   SuspendedScript& own = *script_;
   while (!stops_script()) {
-    const Reply answer = run_one(script, command, args, reply.protocol(), drops_reply);
+    const Reply answer = run_one(script, command, args, flags, reply.protocol(), drops_reply);
     if (stops_script()) break;
     if (answer && attempt().knows_all()) {
       attempt().forget_calls();

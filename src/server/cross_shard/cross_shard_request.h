@@ -64,9 +64,11 @@ class CrossShardRequest final : public RequestGroup::Request {
   void write_reply();  // REQUIRES: its group is decided.
 
   // --- for its script ---
-  // Replies, or returns why the script cannot go on. `drops_reply`: see ScriptHost.
+  // Replies, or returns why the script cannot go on. `flags`: those of the command that count for
+  // Admission::refusal(). `drops_reply`: see ScriptHost.
   std::string call(CommandContext& script, const Command& command,
-                   std::span<const std::string_view> args, ReplyWriter& reply, bool drops_reply);
+                   std::span<const std::string_view> args, uint32_t flags, ReplyWriter& reply,
+                   bool drops_reply);
   uint64_t waits_of_scripts() const { return waits_of_scripts_; }  // times that call() suspended
   void fail(std::string_view error);
   bool stops_script() const { return abandons_script_ || has_failed(); }
@@ -87,7 +89,7 @@ class CrossShardRequest final : public RequestGroup::Request {
   bool run_queue();
   bool watch_is_broken();
   Reply run_one(CommandContext& c, const Command& command, std::span<const std::string_view> args,
-                int protocol, bool drops_reply = false);
+                uint32_t flags, int protocol, bool drops_reply = false);
   Reply run_script(const Command& command, std::span<const std::string_view> args);
   void end_script();
 

@@ -80,14 +80,12 @@ ShardCalls::KeysByShard ShardCalls::by_shard(const auto& keys) {
 
 ShardCall ShardCalls::call_of(ShardCall::Kind kind, std::vector<LockedKey> keys, Words words,
                               std::string effects) const {
-  return {kind,
-          how_.db,
-          how_.resp3,
-          how_.in_script,
-          std::move(keys),
-          std::vector<std::string>(words.begin(), words.end()),
-          std::move(effects),
-          how_.brief};
+  ShardCall call = how_;
+  call.kind = kind;
+  call.keys = std::move(keys);
+  call.words.assign(words.begin(), words.end());
+  call.effects = std::move(effects);
+  return call;
 }
 
 const CallResult* ShardCalls::call(ShardId at, ShardCall::Kind kind, std::vector<LockedKey> keys,

@@ -8,7 +8,6 @@
 
 #include "base/log.h"
 #include "base/net/write_rest.h"
-#include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "base/types.h"
 #include "resp/protocol/append_command.h"
@@ -38,14 +37,16 @@ class ClosedConn final : public Conn {
 
 }  // namespace
 
-void SourceStream::note_request(const Command* command, uint64_t bytes) {
+SourceStream::Offsets SourceStream::note(const Command* command, uint64_t bytes) {
   const auto is = [command](std::string_view name) {
     return command != nullptr && command->full_name == name;
   };
   if (is("select")) no_such_db = false;
-  if (state != State::kFollows) return;
+  const Offsets before{at.offset, changed_offset};
+  if (state != State::kFollows) return before;
   at.offset += bytes;
   if (!is("replconf") && !is("ping")) changed_offset = at.offset;
+  return before;
 }
 
 SourceConn::SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms,
@@ -231,14 +232,11 @@ bool SourceConn::advance() {
   return false;
 }
 
-// One line. A master that is busy sends empty ones meanwhile.
 bool SourceConn::take_reply(std::string* reply) {
-  while (raw_.starts_with('\n')) raw_.erase(0, 1);
-  const size_t end = raw_.find("\r\n");
-  if (end == std::string::npos) return false;
-  *reply = raw_.substr(0, end);
-  raw_.erase(0, end + 2);
-  return true;
+  std::string_view input = raw_;
+  *reply = SyncReader::take_line(&input);
+  raw_.erase(0, raw_.size() - input.size());
+  return !reply->empty();
 }
 
 void SourceConn::refuse(std::string why) {
@@ -251,8 +249,10 @@ void SourceConn::refuse(std::string why) {
 void SourceConn::answered(std::string_view reply) {
   const std::string_view question = questions_[asked_][0];
   if (question == "PSYNC") {
-    if (reply.starts_with("+FULLRESYNC ")) return begin_copy(reply);
-    if (reply.starts_with("+CONTINUE")) return go_on(reply);
+    sync_ = SyncReader();
+    if (sync_.read_line(reply).ok()) {
+      return sync_.stage() == SyncReader::Stage::kCommands ? go_on() : begin_copy(reply);
+    }
     if (!leads_next()) return refuse(std::string(reply));
     // It has done so when it was asked before; the answer was lost.
     if (reply.find("to a master") != std::string_view::npos) {
@@ -270,28 +270,19 @@ void SourceConn::answered(std::string_view reply) {
 }
 
 // "+CONTINUE", or "+CONTINUE ID" from a master that took over from the one that we know.
-void SourceConn::go_on(std::string_view reply) {
-  const size_t space = reply.find(' ');
-  if (space == std::string_view::npos) {
+void SourceConn::go_on() {
+  if (sync_.master_id().empty()) {
     append_command(&made_, {"REPLCONF", "CONTINUES"});
   } else {
-    append_command(&made_, {"REPLCONF", "CONTINUES", reply.substr(space + 1)});
+    append_command(&made_, {"REPLCONF", "CONTINUES", sync_.master_id()});
   }
   phase_ = Phase::kStreams;
 }
 
 // --- a copy of everything ---
 
-// "+FULLRESYNC ID OFFSET"
 void SourceConn::begin_copy(std::string_view reply) {
   const std::string line = std::string(reply) + "\r\n";
-  reply.remove_prefix(reply.find(' ') + 1);
-  const size_t space = reply.find(' ');
-  if (space == std::string_view::npos ||
-      parse_number(reply.substr(space + 1), &offset_) != std::errc()) {
-    return refuse("not understood: " + std::string(reply));
-  }
-  master_id_ = reply.substr(0, space);
   phase_ = Phase::kWaitsForCopy;
   if (terms_.incoming != nullptr && !loads_) {
     stream_->state = SourceStream::State::kReceives;
@@ -307,11 +298,8 @@ void SourceConn::begin_copy(std::string_view reply) {
   append_command(&made_, {"FUNCTION", "FLUSH"});
 }
 
-// "$EOF:" and a mark that comes again behind the file; or the file's length.
 void SourceConn::expect_copy(std::string_view length) {
-  if (!length.starts_with('$')) return refuse(std::string(length));
-  constexpr std::string_view kMarked = "$EOF:";
-  mark_ = length.starts_with(kMarked) ? length.substr(kMarked.size()) : "";
+  if (!sync_.read_line(length).ok()) return refuse(std::string(length));
   phase_ = Phase::kCopies;
   keep(std::string(length) + "\r\n");
 }
@@ -340,6 +328,7 @@ bool SourceConn::take_some() {
     if (found.value() == RdbFile::Found::kNothing) {
       enough = 0;
     } else if (found.value() == RdbFile::Found::kEnd) {
+      sync_.skip_file();
       phase_ = Phase::kCompletes;
     } else if (receives()) {
       file_.want(RdbPiece::Wanted::kNothing);  // The copy is only checked now.
@@ -409,11 +398,11 @@ void SourceConn::leave_out(const std::string& why) {
 // Between the file and the mark, Holdfast sends the commands that bring all keys to one moment
 // (FollowerTerms::wants_whole). Redis sends nothing there.
 bool SourceConn::take_completion() {
-  const size_t mark_at = raw_.find(mark_);
-  const bool ends = mark_at != std::string::npos;
-  const size_t size = ends ? mark_at : raw_.size() - std::min(raw_.size(), mark_.size() - 1);
+  std::string_view input = raw_;
+  const size_t size = sync_.read_copy(&input).size();
+  const bool ends = sync_.stage() == SyncReader::Stage::kCommands;
   if (!receives()) made_.append(raw_, 0, size);
-  consume(ends ? size + mark_.size() : size);
+  consume(raw_.size() - input.size());
   if (ends && phase_ != Phase::kRefused) end_copy();
   return ends || size > 0;
 }
@@ -422,7 +411,8 @@ void SourceConn::end_copy() {
   key_ = {};  // they may have grown
   file_ = {};
   if (!receives()) {
-    append_command(&made_, {"REPLCONF", "COPY-ENDS", master_id_, std::to_string(offset_)});
+    append_command(&made_,
+                   {"REPLCONF", "COPY-ENDS", sync_.master_id(), std::to_string(sync_.offset())});
     phase_ = Phase::kStreams;
     if (!std::exchange(loads_, false)) return;
     raw_ = std::move(behind_);

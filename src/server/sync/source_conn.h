@@ -25,11 +25,11 @@
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "resp/command.h"
+#include "resp/protocol/sync_reader.h"
 #include "server/sync/followed.h"
 #include "server/sync/incoming_copy.h"
 #include "store/rdb/rdb_file.h"
 #include "store/rdb/rdb_key_command.h"
-#include "store/types/list_search.h"
 
 namespace holdfast {
 
@@ -47,8 +47,16 @@ struct SourceStream {
   // not. This is the most that the option can be.
   static constexpr uint64_t kMaxBulkBytes = uint64_t{1} << 30;
 
-  // The session calls this before it runs a request of `bytes`. `command` is null if it is unknown.
-  void note_request(const Command* command, uint64_t bytes);
+  // The session calls note() before it runs a request of `bytes`, whose `command` is null if it is
+  // unknown. If the request starts over, go_back() gets the result.
+  struct Offsets {
+    uint64_t all = 0, changed = 0;
+  };
+  Offsets note(const Command* command, uint64_t bytes);
+  void go_back(const Offsets& before) {
+    at.offset = before.all;
+    changed_offset = before.changed;
+  }
 
   State state = State::kGreets;
   Followed at;                  // behind the newest command
@@ -58,10 +66,7 @@ struct SourceStream {
   bool looks_again = false;     // at a large key that may be whole by now
   // A command has failed for a reason of this server's own, so only a new copy brings its result.
   bool needs_copy = false;
-  // The next request waits for the copies of this server to end, or for this search
-  // (source_pauses.h).
-  bool awaits_copies = false;
-  std::unique_ptr<ListSearch> search;
+  bool awaits_copies = false;  // The next request waits for the copies of this server to end.
   // It was asked to take over from this server, or may have been; it has said no.
   bool asked_to_lead = true, declined = false;
   uint64_t copied = 0;
@@ -117,7 +122,7 @@ class SourceConn final : public Conn, private ConnHandler {
   bool take_reply(std::string* reply);
   void answered(std::string_view reply);
   void begin_copy(std::string_view reply);
-  void go_on(std::string_view reply);
+  void go_on();
   void expect_copy(std::string_view length);
   bool take_some();
   void take_key(bool large);
@@ -146,9 +151,7 @@ class SourceConn final : public Conn, private ConnHandler {
   size_t look_from_ = 0;  // so many bytes of that: a large key is not looked at each time
   std::string made_;      // commands for the session
   size_t given_ = 0;      // of them
-  std::string master_id_;
-  uint64_t offset_ = 0;
-  std::string mark_;     // that ends the copy; empty: the RDB file does
+  SyncReader sync_;
   uint64_t loaded_ = 0;  // bytes of terms_.incoming
   std::string behind_;   // what came after the copy that is being loaded
   RdbFile file_;

@@ -25,22 +25,37 @@ bool ends_nearby(const Quicklist& list, const ListSearch::Wanted& wanted, uint64
   return true;
 }
 
+uint64_t step_bytes(const CollectionLimits& limits) { return limits.large_bytes / 4 + 1; }
+
+const Quicklist& chunks_of(const Collection& list) {
+  return *static_cast<const Quicklist*>(list.data);
+}
+
 }  // namespace
+
+bool ListSearch::is_long(const Collection& list, const CollectionLimits& limits) {
+  return list.encoding == Encoding::kQuicklist && !mutant(Mutant::kSearchOnTheSpot) &&
+         chunks_of(list).pages().bytes() >= limits.large_bytes;
+}
+
+bool ListSearch::is_needed(const Collection& list, const Wanted& wanted,
+                           const CollectionLimits& limits) {
+  return is_long(list, limits) && !ends_nearby(chunks_of(list), wanted, step_bytes(limits));
+}
+
+bool ListSearch::is_for(const Collection& list, std::string_view element) const {
+  return list.encoding == Encoding::kQuicklist && &pages() == &chunks_of(list).pages() &&
+         element == element_;
+}
 
 ListSearch::State ListSearch::step(std::unique_ptr<ListSearch>* search, const Collection& list,
                                    const Wanted& wanted, const CollectionLimits& limits,
                                    const std::function<void()>& arrived) {
-  if (list.encoding != Encoding::kQuicklist || mutant(Mutant::kSearchOnTheSpot)) {
-    return State::kDone;
+  if (*search == nullptr || !(*search)->is_for(list, wanted.element)) {
+    if (!is_needed(list, wanted, limits)) return State::kDone;
+    *search = std::make_unique<ListSearch>(chunks_of(list).pages(), wanted, arrived);
   }
-  const Quicklist& chain = *static_cast<const Quicklist*>(list.data);
-  const uint64_t step_bytes = limits.large_bytes / 4 + 1;
-  if (*search == nullptr || &(*search)->pages() != &chain.pages()) {
-    const bool is_long = chain.pages().bytes() >= limits.large_bytes;
-    if (!is_long || ends_nearby(chain, wanted, step_bytes)) return State::kDone;
-    *search = std::make_unique<ListSearch>(chain.pages(), wanted, arrived);
-  }
-  return (*search)->go_on(chain, step_bytes);
+  return (*search)->go_on(chunks_of(list), step_bytes(limits));
 }
 
 ListSearch::ListSearch(Parts& pages, const Wanted& wanted, std::function<void()> arrived)
@@ -76,7 +91,6 @@ ListSearch::State ListSearch::go_on(const Quicklist& list, uint64_t bytes) {
   return State::kDone;
 }
 
-// The marks hold for this turn only, because another search may mark the same pages.
 void ListSearch::mark() {
   for (Part* page : without_) page->lacks = sought_.number;
   pages().sought = &sought_;

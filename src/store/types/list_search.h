@@ -38,6 +38,10 @@ class ListSearch {
     kWaits,   // `arrived` is called when it has.
   };
 
+  static bool is_long(const Collection& list, const CollectionLimits& limits);
+  // Whether the list is long, and the element is not found near its end in memory.
+  static bool is_needed(const Collection& list, const Wanted& wanted,
+                        const CollectionLimits& limits);
   // Takes a step of `*search`, which is made if the list needs one, and made anew if it was that of
   // another list. Throws ValueUnreadable.
   static State step(std::unique_ptr<ListSearch>* search, const Collection& list,
@@ -49,10 +53,13 @@ class ListSearch {
   ListSearch(const ListSearch&) = delete;
   ListSearch& operator=(const ListSearch&) = delete;
 
+  bool is_for(const Collection& list, std::string_view element) const;
+  // The marks hold until the next search of the list takes a step or marks.
+  void mark();
+
  private:
   Parts& pages() const { return reader_.hold().parts(); }
   State go_on(const Quicklist& list, uint64_t bytes);
-  void mark();
   bool has_enough(const Quicklist& list);
   bool is_found_in(const Quicklist& list) const;
 

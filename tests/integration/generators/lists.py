@@ -1,5 +1,4 @@
 """Lists, and the commands that wait for them (with short times here: one client is compared)."""
-from fixtures.reference import redis_since
 
 UNORDERED = set()
 KEYS = [f"k{i}" for i in range(10)]
@@ -12,12 +11,12 @@ TIMES = ["0.001", "0.002", "0.001", "1e-3", "-1", "x", "", "nan", "-inf", "0x1p-
          "0.001 "]
 
 
-def CHANGED(command):
+def CHANGED(command, since):
     """Redis 7.2 cuts LSET's index to 32 bits, and so overwrites an element that was not meant.
     Redis 7.4 refuses the lowest integer as LREM's count."""
     if command[0] == "LSET":
-        return redis_since(7, 2) and command[2].lstrip("-") in (str(2**63 - 1), str(2**63))
-    return command[0] == "LREM" and command[2] == str(-2**63) and redis_since(7, 4)
+        return since(7, 2) and command[2].lstrip("-") in (str(2**63 - 1), str(2**63))
+    return command[0] == "LREM" and command[2] == str(-2**63) and since(7, 4)
 
 
 def key(rng):

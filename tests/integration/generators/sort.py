@@ -1,5 +1,4 @@
 """SORT and SORT_RO over lists, sets and sorted sets, by and with what other keys say."""
-from fixtures.reference import redis_since
 
 UNORDERED = set()
 SETUP = [["RPUSH", "l", "3", "1", "2", "10", "x1"], ["SADD", "s", "5", "7", "1"],
@@ -10,9 +9,9 @@ PATTERNS = ["w_*", "h_*->w", "h_*->absent", "*", "#", "nostar", "w_*->", "string
             "h_*->w*"]
 
 
-def CHANGED(command):
+def CHANGED(command, since):
     """Redis 8.0 no longer reads a number that begins with a space."""
-    return command[-1] == " 1" and redis_since(8, 0)
+    return command[-1] == " 1" and since(8, 0)
 
 
 def key(rng):

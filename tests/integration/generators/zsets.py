@@ -1,7 +1,6 @@
 """Sorted sets. The keys l* have members of one score only: what a range of members is in others is
 not defined. Redis 7.0 shows seventeen digits of a score, we as many as it needs
 (docs/COMPATIBILITY.md)."""
-from fixtures.reference import redis_since
 
 UNORDERED = {"ZRANDMEMBER", "ZSCAN"}
 KEYS = ["z0", "z1", "z2", "z3", "b0", "b1"]
@@ -179,12 +178,12 @@ def commands(rng):
     return rng.choices(MAKERS, WEIGHTS)[0](rng)
 
 
-def CHANGED(command):
+def CHANGED(command, since):
     """Redis 8.0 refuses a bound that begins with a space. For a negative offset it returns members
     of large sorted sets, and none of small ones."""
     negative_offset = ("LIMIT", "-1") in zip(command, command[1:]) and command[0] != "ZINTERCARD"
     bound = " 1" in command and command[0] not in ("ZADD", "ZINCRBY")
-    return (negative_offset or bound) and redis_since(8, 0)
+    return (negative_offset or bound) and since(8, 0)
 
 
 def numbers(reply):

@@ -42,6 +42,8 @@ TEST_CASE("command plans: every command of the table is routed, or refused on pu
   CHECK(route("config|set") == CommandRoute::kHere);
   CHECK(route("client|id") == CommandRoute::kHere);
   CHECK(route("gateway|join") == CommandRoute::kRefused);
+  CHECK(route("gateway|meet") == CommandRoute::kHere);
+  CHECK(route("gateway|accept") == CommandRoute::kHere);
   CHECK(plans.of(*commands.find("set")).writes);
   CHECK_FALSE(plans.of(*commands.find("get")).writes);
   CHECK_FALSE(plans.of(*commands.find("digest")).writes);

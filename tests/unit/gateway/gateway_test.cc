@@ -450,6 +450,104 @@ TEST_CASE("gateway: what was on its way beside a script that ends nodes is done 
   CHECK(w.gateway->context().stats.unknown == 0);
 }
 
+namespace {
+
+// The nodes take turns as the primary of all slots. Each is held by SORT until it is replaced.
+struct HeldWorld : World {
+  HeldWorld() {
+    for (FakeNode* node : {&a, &b}) {
+      node->set_script([this, node](const std::vector<std::string>& args) {
+        if (args[0] == "SORT" && held == nullptr && node == primary) held = node;
+        if (held == node) node->mute = true;
+        if (node->mute) return std::string();
+        if (args[0] == "INCR") return ":" + std::to_string(++counted) + "\r\n";
+        return "+" + args[0] + "\r\n";
+      });
+    }
+    give_map(a.address(), a.address());
+  }
+
+  void fail_over() {
+    FakeNode& old = *std::exchange(primary, primary == &a ? &b : &a);
+    held = nullptr;
+    old.cut(false);
+    old.mute = false;
+    give_map(primary->address(), primary->address());
+  }
+
+  // Returns how many primaries were held.
+  int run() {
+    int holds = 0;
+    for (; holds < 10 && sim.run_until([this] { return held != nullptr; }, 2000); ++holds) {
+      for (int64_t ms = 0; ms < options.cluster_busy_timeout_ms; ms += 25) {
+        sim.run_for(25);
+        gateway->is_busy(primary->address());
+      }
+      sim.run_for(500);
+      fail_over();
+    }
+    return holds;
+  }
+
+  FakeNode *primary = &a, *held = nullptr;
+  int counted = 0;
+};
+
+const std::string kBlamed = "a primary was replaced because it computed";
+
+}  // namespace
+
+TEST_CASE("gateway: what has held a primary is not sent to the next, but its neighbours are (G4)") {
+  HeldWorld w;
+  auto heavy = w.client(), quick = w.client(), late = w.client();
+  heavy->send("MULTI\r\nSORT k\r\nEXEC\r\nGET k\r\n");
+  w.sim.run_for(5);
+  quick->send("INCR n\r\n");
+  w.sim.reactor.run_after(1000, [&late] { late->send("LRANGE l 0 -1\r\n"); });
+  CHECK(w.run() == 1);
+  CHECK(heavy->received.starts_with("+OK\r\n+QUEUED\r\n-UNKNOWN " + kBlamed));
+  CHECK(heavy->received.ends_with("carried out or not\r\n+GET\r\n"));
+  CHECK(quick->received == ":1\r\n");
+  CHECK(late->received == "+LRANGE\r\n");
+}
+
+TEST_CASE("gateway: several suspects of a hold are sent again one at a time (G4)") {
+  HeldWorld w;
+  auto heavy = w.client();
+  std::vector<std::unique_ptr<Peer>> others(6);
+  for (auto& other : others) other = w.client();
+  heavy->send("SORT k\r\n");
+  w.sim.run_for(5);
+  for (size_t i = 0; i < others.size(); ++i) {
+    others[i]->send(i % 2 == 0 ? "INCR n\r\n" : "LREM l 0 x\r\n");
+  }
+  CHECK(w.run() == 2);
+  CHECK(heavy->received.starts_with("-UNKNOWN " + kBlamed));
+  for (size_t i = 0; i < others.size(); ++i) {
+    CHECK(others[i]->received.starts_with(i % 2 == 0 ? ":" : "+LREM"));
+  }
+  CHECK(w.counted == 3);
+}
+
+TEST_CASE(
+    "gateway: an EXEC after WATCH that has held a primary is not invited again by null (G4)") {
+  HeldWorld w;
+  auto heavy = w.client();
+  heavy->send("WATCH k\r\nMULTI\r\nSORT k\r\nEXEC\r\n");
+  CHECK(w.run() == 1);
+  CHECK(heavy->received.find("-UNKNOWN " + kBlamed) != std::string::npos);
+}
+
+TEST_CASE("gateway: no request is blamed for a primary that was frozen, however long (G4)") {
+  HeldWorld w;
+  auto client = w.client();
+  w.a.mute = true;
+  client->send("LREM l 0 x\r\n");
+  w.sim.run_for(2 * w.options.cluster_busy_timeout_ms);
+  w.fail_over();
+  CHECK(w.gets(*client, "+LREM\r\n"));
+}
+
 TEST_CASE("gateway: TRACE and WHY go to the node of the keys, as they came") {
   World w;
   auto client = w.client();

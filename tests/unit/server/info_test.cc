@@ -49,7 +49,8 @@ TEST_CASE("info: every number is in the table of metrics, once") {
     if (colon == std::string::npos) continue;
     const std::string name = line.substr(0, colon);
     const bool number = line.find_first_not_of("-.0123456789\r", colon + 1) == std::string::npos;
-    const bool is_name = name.ends_with("_version") || name.ends_with("_sha1");
+    const bool is_name =
+        name.ends_with("_version") || name.ends_with("_sha1") || name == "identity";
     if (number && !is_name && line.size() > colon + 2) CHECK_MESSAGE(known.contains(name), name);
   }
 }
@@ -130,6 +131,7 @@ TEST_CASE("info: what clients and tools look for is there") {
                            "aof_enabled",
                            "aof_rewrite_in_progress",
                            "engine",
+                           "identity",
                            "durability",
                            "last_seq",
                            "commit_seq",

@@ -37,7 +37,12 @@ TEST_CASE("remedies: a name changes nothing about the advice for a plain text") 
   const Problem problems[] = {
       {"no-primary", "this node has no data"},
       {"no-primary", "the coordinators have no leader"},
-      {"member node 3", "node 3 of this group has another store: its copy is lost"},
+      {"member node 3", "node 3 of this group has another store than it had"},
+      {"waits", "the cluster waits: all nodes that have started are empty"},
+      {"deployment of node 2", "node 2 is refused, because it has the data of another deployment"},
+      {"deployment",
+       "the server at h:1 is not used, because it has the data of another deployment"},
+      {"shard 1: forked", "shard 1: this copy has acknowledged writes that the others have lost"},
       {"shard 1: the copy on node 2",
        "shard 1: the copy on node 2 is lost: the node has another store now"},
       {"shard 1: the copy on node 2", "shard 1: the copy on node 2 is still catching up"},

@@ -90,6 +90,26 @@ TEST_CASE("functions: a stored library is compiled however slow the machine is")
   CHECK(functions.find("l") != nullptr);
 }
 
+TEST_CASE("scripts: the time is looked at after each call on a long string") {
+  const auto looks = [](const std::string& call, int bytes) {
+    Surroundings around;
+    LuaMachine machine(around.limits);
+    machine.lock();
+    const std::string text = "local s = ('x'):rep(" + std::to_string(bytes) + ") ";
+    REQUIRE(machine.compile(text + "for i = 1, 20 do local _ = " + call + " end", kScriptChunk));
+    around.step_ns = 1;
+    REQUIRE(machine.run_alone(1000));
+    return around.now_ns;
+  };
+  for (const std::string call : {"redis.sha1hex(s)", "s:find('y', 1, true)", "s:match('y')",
+                                 "s:upper()", "s .. i", "cjson.encode(s)"}) {
+    CAPTURE(call);
+    CHECK(looks(call, 40'000) >= 20);
+    CHECK(looks(call, 100) < 5);
+  }
+  CHECK(looks("#s", 40'000) < 10);  // The hook goes back to its usual pace.
+}
+
 TEST_CASE("functions: accepted code that never ends is ended by its steps") {
   Surroundings around;
   LuaMachine machine(around.limits);
@@ -183,8 +203,8 @@ TEST_CASE("eval: redis.log and errors copy only the start of a long text") {
   REQUIRE(configure_log({.level = LogLevel::kWarning, .json = false, .file = file}).ok());
   server.eval(text + "redis.log(redis.LOG_WARNING, 'a', s, s)");
   REQUIRE(configure_log({.level = level, .json = false, .file = {}}).ok());
-  CHECK(std::filesystem::file_size(file) > 4096);
-  CHECK(std::filesystem::file_size(file) < 5000);
+  CHECK(std::filesystem::file_size(file) > 1 << 20);
+  CHECK(std::filesystem::file_size(file) < (1 << 20) + 200);
   std::filesystem::remove(file);
 }
 

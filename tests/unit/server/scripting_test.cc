@@ -159,8 +159,8 @@ TEST_CASE("eval: evicted scripts give their memory back") {
   for (int i = 0; i < 400; ++i) {
     REQUIRE(scripts.load("return '" + std::to_string(i) + std::string(200'000, 'x') + "'", &error));
   }
-  CHECK(scripts.script_bytes() <= Scripts::kMaxEvictableBytes);
-  CHECK(scripts.lua_bytes() < 5 * Scripts::kMaxEvictableBytes);
+  CHECK(scripts.script_bytes() <= Scripts::kAlwaysKeptBytes);
+  CHECK(scripts.lua_bytes() < 5 * Scripts::kAlwaysKeptBytes);
 }
 
 TEST_CASE("eval: refused commands and errors are counted where they belong") {

@@ -93,6 +93,18 @@ TEST_CASE("exec: waits for CLIENT PAUSE WRITE only when it writes") {
   CHECK(f.client().received(1000) == "*1\r\n+OK\r\n");
 }
 
+TEST_CASE("functions: CLIENT PAUSE WRITE holds back only those that may write") {
+  CommandFixture f;
+  f.run({"FUNCTION", "LOAD",
+         "#!lua name=l\nlocal function one() return 1 end redis.register_function('writes', one) "
+         "redis.register_function{function_name='reads', callback=one, flags={'no-writes'}}"});
+  f.connect().run({"CLIENT", "PAUSE", "1000", "WRITE"});
+  f.client().send({"FCALL", "reads", "0"});
+  f.client().send({"FCALL", "writes", "0"});
+  CHECK(f.client().received(500) == ":1\r\n");
+  CHECK(f.client().received(1000) == ":1\r\n");
+}
+
 TEST_CASE("exec: what would wait does not") {
   CommandFixture f;
   f.run({"MULTI"});

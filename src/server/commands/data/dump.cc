@@ -120,8 +120,7 @@ void restore_consumer(CommandContext& c, const KeyRef& key, std::string_view gro
     c.edit(EffectType::kStreamClaim, key, operands);
   };
   c.edit(EffectType::kStreamConsumerCreate, key, begin_effect(state.seen_ms));
-  for (auto at = state.pending.first(); at; at.next()) {
-    const StreamId id = at.id();
+  for (const StreamId& id : group.ids_of(consumer)) {
     claim(active ? state.active_ms : state.seen_ms, active, &id);
   }
   // Followers take each claim of a producer for a message (EffectCommands).

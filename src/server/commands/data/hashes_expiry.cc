@@ -332,9 +332,6 @@ void hsetex_command(CommandContext& c) {
   if (!condition_holds(c, hash, options)) return c.reply.integer(0);
   c.reply.integer(1);
   using Expiry = FieldOptions::Expiry;
-  if (options.expiry == Expiry::kAt && c.has_passed(options.at_ms)) {
-    return erase_fields(c, hash, options, 2);
-  }
   LiveFields fields(c, hash.object);
   std::string expiries;  // setting a field ends its own
   std::string& operands = c.operands();
@@ -351,6 +348,10 @@ void hsetex_command(CommandContext& c) {
   }
   c.edit(EffectType::kHashSet, hash.key, operands);
   c.notify(NotifyClass::kHash, "hset", hash.key);
+  if (options.expiry == Expiry::kAt && c.has_passed(options.at_ms)) {
+    // As in Redis, subscribers hear that the fields were set, and then that they were deleted.
+    return erase_fields(c, find_to_change(c, 1, ObjectType::kHash), options, 2);
+  }
   if (expiries.empty()) return;
   c.edit(EffectType::kHashExpire, hash.key, expiries);
   if (options.expiry == Expiry::kAt) c.notify(NotifyClass::kHash, "hexpire", hash.key);
@@ -359,12 +360,11 @@ void hsetex_command(CommandContext& c) {
 constexpr std::string_view kPerField = "O(N) where N is the number of specified fields";
 
 constexpr CommandSpec kFieldExpiryCommands[] = {
-    kHashRows.row("hexpire", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hexpire_command, "7.4.0",
-                  kPerField, "Set expiry for hash field using relative time to expire (seconds)",
+    kHashRows.row("hexpire", -6, kWrite | kFast, {kUpdatesKey}, hexpire_command, "7.4.0", kPerField,
+                  "Set expiry for hash field using relative time to expire (seconds)",
                   "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
-    kHashRows.row("hexpireat", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hexpireat_command,
-                  "7.4.0", kPerField,
-                  "Set expiry for hash field using an absolute Unix timestamp (seconds)",
+    kHashRows.row("hexpireat", -6, kWrite | kFast, {kUpdatesKey}, hexpireat_command, "7.4.0",
+                  kPerField, "Set expiry for hash field using an absolute Unix timestamp (seconds)",
                   "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
     kHashRows.row("hexpiretime", -5, kReadonly | kFast, {kReadsKey}, hexpiretime_command, "7.4.0",
                   kPerField,
@@ -373,7 +373,7 @@ constexpr CommandSpec kFieldExpiryCommands[] = {
     kHashRows.row("hgetdel", -5, kWrite | kFast, {kTakesFromKey}, hgetdel_command, "8.0.0",
                   kPerField, "Returns the value of a field and deletes it from the hash.",
                   "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hgetex", -5, kWrite | kFast, {kUpdatesKey}, hgetex_command, "8.0.0", kPerField,
+    kHashRows.row("hgetex", -5, kWrite | kFast, {kChangesKey}, hgetex_command, "8.0.0", kPerField,
                   "Get the value of one or more fields of a given hash key, and optionally set "
                   "their expiration.",
                   "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
@@ -388,13 +388,13 @@ constexpr CommandSpec kFieldExpiryCommands[] = {
     kHashRows.row("hpersist", -5, kWrite | kFast, {kUpdatesKey}, hpersist_command, "7.4.0",
                   kPerField, "Removes the expiration time for each specified field",
                   "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hpexpire", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hpexpire_command,
-                  "7.4.0", kPerField,
+    kHashRows.row("hpexpire", -6, kWrite | kFast, {kUpdatesKey}, hpexpire_command, "7.4.0",
+                  kPerField,
                   "Set expiry for hash field using relative time to expire (milliseconds)",
                   "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
     kHashRows.row(
-        "hpexpireat", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hpexpireat_command, "7.4.0",
-        kPerField, "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
+        "hpexpireat", -6, kWrite | kFast, {kUpdatesKey}, hpexpireat_command, "7.4.0", kPerField,
+        "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
         "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
     kHashRows.row("hpexpiretime", -5, kReadonly | kFast, {kReadsKey}, hpexpiretime_command, "7.4.0",
                   kPerField,

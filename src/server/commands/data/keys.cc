@@ -13,6 +13,7 @@
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
 #include "server/commands/within.h"
+#include "server/request/needs.h"
 #include "server/server.h"
 #include "store/glob.h"
 #include "store/parts/in_parts.h"
@@ -105,40 +106,61 @@ void type_command(CommandContext& c) {
 
 // Whether the log can name the value instead of holding it. A feed needs the value of each key that
 // it tells of, and so do the branches of a transaction over several slots.
-bool can_log_names(CommandContext& c, const Object& object, const KeyRef& from, const KeyRef& to) {
-  const Keyspace& keyspace = c.keyspace();
+bool can_log_names(const Shards& shards, Shard& shard, int db, const Object& object,
+                   const KeyRef& from, const KeyRef& to) {
+  const Keyspace& keyspace = shard.keyspace();
   const bool is_large =
       in_parts(object, keyspace.parts(), keyspace.limits()) ||
       (object.is_collection() && object.memory() >= keyspace.limits().large_bytes);
-  if (!is_large || c.origin.is_trial || !c.shard().engine().info().allows(StoreFormat::kOf02)) {
-    return false;
-  }
-  if (c.server.shards().spreads(c.client.settings.db) && from.slot != to.slot) return false;
+  if (!is_large || !shard.engine().info().allows(StoreFormat::kOf02)) return false;
+  if (shards.spreads(db) && from.slot != to.slot) return false;
   const Feeds& feeds = keyspace.catalog().feeds();
   return std::ranges::none_of(std::array{from.bytes, to.bytes}, [&](std::string_view key) {
     const auto matches = [key](const Feed& feed) { return glob_match(feed.pattern, key); };
-    return is_feed(feeds, c.db(), key) || std::ranges::any_of(feeds, matches);
+    return is_feed(feeds, keyspace.physical(db), key) || std::ranges::any_of(feeds, matches);
   });
 }
 
-// Gives the value to the key `to`, which `replaces` says is there. False: the command pauses. While
-// the shard is being copied, the log has to hold the value (N2), and a very large one waits
-// instead.
-bool give_value(CommandContext& c, const Object& object, const KeyRef& from, const KeyRef& to,
-                bool replaces) {
+bool is_too_large_to_log(const Object& object, Keyspace& keyspace) {
+  constexpr uint64_t kMaxBytes = Shard::kMaxEntryBytes / 4;
+  const Parts* pages = any_pages_of(object);
+  if (pages == nullptr) return object.memory() > kMaxBytes;
+  return pages->bytes() > kMaxBytes || !keyspace.parts().has_room(pages->bytes());
+}
+
+// While the shard is being copied, the log has to hold the value (N2), so a very large one waits
+// instead. A standby that waits falls behind, and does so only for a value that it cannot log.
+void rename_needs(Needs& n) {
   constexpr uint64_t kVeryLarge = 16;  // times the size from which values are in parts
-  constexpr int64_t kLookMs = 50;
-  const bool by_name = can_log_names(c, object, from, to);
-  if (by_name && (!c.keyspace().renames().has_copies() || mutant(Mutant::kRenameWhileCopied))) {
-    c.emit(Effect::rename(c.db(), from.bytes, to, object.type()));
-    if (replaces) c.notify(NotifyClass::kNew, "new", to);
-  } else if (by_name && c.may_pause() && c.shard().serves() &&
-             object.memory() > kVeryLarge * c.keyspace().limits().large_bytes) {
-    c.repeat(std::make_unique<CallProgress>(), kLookMs);
-  } else {
-    put_copy(c, object, c.db(), to, replaces);
+  const auto is_copied = [](Shard& shard) { return shard.keyspace().renames().has_copies(); };
+  if (!n.shards.any(is_copied) || mutant(Mutant::kRenameWhileCopied)) return;
+  const Needs::Found from = n.find(1), to = n.find(2);
+  if (from.object == nullptr || from.object->cold() || from.shard != to.shard ||
+      from.object == to.object || !is_copied(*from.shard) ||
+      !can_log_names(n.shards, *from.shard, n.db, *from.object, from.key, to.key)) {
+    return;
   }
-  return !c.waits();
+  Keyspace& keyspace = from.shard->keyspace();
+  n.awaits_copies |= n.caller == Needs::Caller::kSource
+                         ? is_too_large_to_log(*from.object, keyspace)
+                         : n.caller == Needs::Caller::kClient &&
+                               from.object->memory() > kVeryLarge * keyspace.limits().large_bytes;
+}
+
+void renamenx_needs(Needs& n) {
+  if (n.find(2).object == nullptr) rename_needs(n);
+}
+
+// Gives the value to the key `to`, which `replaces` says is there.
+void give_value(CommandContext& c, const Object& object, const KeyRef& from, const KeyRef& to,
+                bool replaces) {
+  const bool by_name =
+      !c.origin.is_trial &&
+      (!c.keyspace().renames().has_copies() || mutant(Mutant::kRenameWhileCopied)) &&
+      can_log_names(c.server.shards(), c.shard(), c.client.settings.db, object, from, to);
+  if (!by_name) return put_copy(c, object, c.db(), to, replaces);
+  c.emit(Effect::rename(c.db(), from.bytes, to, object.type()));
+  if (replaces) c.notify(NotifyClass::kNew, "new", to);
 }
 
 void rename(CommandContext& c, bool only_to_new) {
@@ -150,7 +172,7 @@ void rename(CommandContext& c, bool only_to_new) {
   const bool exists = same || c.find_write(to) != nullptr;
   const bool taken = only_to_new && exists;
   if (!same && !taken) {
-    if (!give_value(c, *object, from, to, exists)) return;
+    give_value(c, *object, from, to, exists);
     c.erase(from);
     c.notify_generic("rename_from", from);
     c.notify_generic("rename_to", to);
@@ -221,6 +243,11 @@ const Object* inspected(CommandContext& c) {
   return object;
 }
 
+void object_encoding_needs(Needs& n) {
+  const Object* object = n.find(2).object;
+  if (object != nullptr && object->is_collection()) n.value(2);
+}
+
 void object_encoding(CommandContext& c) {
   const Object* object = inspected(c);
   if (object == nullptr) return;
@@ -255,8 +282,10 @@ void object_freq(CommandContext& c) {
 constexpr KeySpec kObjectKey = KeySpec::range(kKeyRO, 2, 2);
 
 constexpr CommandSpec kObjectSubcommands[] = {
-    kGenericRows.row("encoding", 3, kReadonly, {kObjectKey}, object_encoding, "2.2.3", "O(1)",
-                     "Inspect the internal encoding of a Redis object", "key"),
+    kGenericRows
+        .row("encoding", 3, kReadonly, {kObjectKey}, object_encoding, "2.2.3", "O(1)",
+             "Inspect the internal encoding of a Redis object", "key")
+        .needing(object_encoding_needs),
     kGenericRows.row("freq", 3, kReadonly, {kObjectKey}, object_freq, "4.0.0", "O(1)",
                      "Get the logarithmic access frequency counter of a Redis object", "key"),
     kGenericRows.help("6.2.0"),
@@ -289,13 +318,17 @@ constexpr CommandSpec kKeyCommands[] = {
                      "O(1)", "Move a key to another database", "key db"),
     kGenericRows.container("object", kObjectSubcommands, "2.2.3",
                            "A container for object introspection commands"),
-    kGenericRows.row("rename", 3, kWrite,
-                     {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)},
-                     rename_command, "1.0.0", "O(1)", "Rename a key", "key newkey"),
-    kGenericRows.row("renamenx", 3, kWrite | kFast,
-                     {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyInsert, 2, 2)},
-                     renamenx_command, "1.0.0", "O(1)",
-                     "Rename a key, only if the new key does not exist", "key newkey"),
+    kGenericRows
+        .row("rename", 3, kWrite,
+             {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)},
+             rename_command, "1.0.0", "O(1)", "Rename a key", "key newkey")
+        .needing(rename_needs),
+    kGenericRows
+        .row("renamenx", 3, kWrite | kFast,
+             {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyInsert, 2, 2)},
+             renamenx_command, "1.0.0", "O(1)", "Rename a key, only if the new key does not exist",
+             "key newkey")
+        .needing(renamenx_needs),
     kGenericRows.row(
         "touch", -2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, -1)}, touch_command, "3.2.1",
         "O(N) where N is the number of keys that will be touched.",

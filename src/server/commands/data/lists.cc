@@ -3,12 +3,14 @@
 #include <string>
 #include <vector>
 
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "server/commands/data/pops.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
+#include "server/request/needs.h"
 #include "store/parts/in_parts.h"
 #include "store/types/list.h"
-#include "store/types/list_search.h"
 
 namespace holdfast {
 namespace {
@@ -58,40 +60,18 @@ void rpush_command(CommandContext& c) { push(c, ListSide::kBack, false); }
 void lpushx_command(CommandContext& c) { push(c, ListSide::kFront, true); }
 void rpushx_command(CommandContext& c) { push(c, ListSide::kBack, true); }
 
-// A long list is searched ahead, while other clients go on. True: the command has paused for that,
-// and runs again.
-bool pauses_for_search(CommandContext& c, const Collection& list,
-                       const ListSearch::Wanted& wanted) {
-  constexpr int64_t kLookMs = 100;  // in case the device does not answer
-  struct Progress : CallProgress {
-    std::unique_ptr<ListSearch> search;
-  };
-  if (!c.may_pause() || list.encoding != Encoding::kQuicklist) return false;
-  std::unique_ptr<CallProgress>& progress = c.origin.progress;
-  std::unique_ptr<ListSearch> first;
-  auto& search = progress == nullptr ? first : static_cast<Progress&>(*progress).search;
-  const ListSearch::State state =
-      ListSearch::step(&search, list, wanted, c.keyspace().limits(), c.origin.waker());
-  if (first != nullptr) {
-    auto made = std::make_unique<Progress>();
-    made->search = std::move(first);
-    progress = std::move(made);
-  }
-  if (state == ListSearch::State::kDone) return false;
-  c.repeat(std::move(progress), state == ListSearch::State::kWaits ? kLookMs : 0);
-  return true;
-}
-
 // How many elements come before the first equal one from that side; the size when there is none.
 uint64_t index_of(const Collection& list, std::string_view element, bool forward = true) {
   return ListCursor(list, forward ? 0 : -1, forward).find(element);
 }
 
+void linsert_needs(Needs& n) { n.search(1, {n.args[3]}); }
+
 void linsert_command(CommandContext& c) {
   const bool before = c.is(2, "before");
   if (!before && !c.is(2, "after")) return c.fail();
   const Lookup list = find_to_change(c, 1, ObjectType::kList, IfAbsent::kZero);
-  if (list.answered || pauses_for_search(c, list.collection(), {c.args[3]})) return;
+  if (list.answered) return;
   const uint64_t size = list.size();
   const uint64_t pivot = index_of(list.collection(), c.args[3]);
   if (pivot == size) return c.reply.integer(-1);
@@ -160,6 +140,16 @@ void ltrim_command(CommandContext& c) {
 
 // --- searching ---
 
+uint64_t magnitude(int64_t count) {
+  return count < 0 ? 0 - static_cast<uint64_t>(count) : static_cast<uint64_t>(count);
+}
+
+void lrem_needs(Needs& n) {
+  int64_t count = 0;
+  if (!parse_int64(n.args[2], &count)) return;
+  n.search(1, {n.args[3], count >= 0, count == 0 ? UINT64_MAX : magnitude(count)});
+}
+
 void lrem_command(CommandContext& c) {
   int64_t wanted;
   if (!c.integer(2, &wanted)) return;
@@ -167,10 +157,7 @@ void lrem_command(CommandContext& c) {
   if (list.answered) return;
   const uint64_t size = list.size();
   const ListSide side = wanted < 0 ? ListSide::kBack : ListSide::kFront;
-  const auto number = static_cast<uint64_t>(wanted);
-  const uint64_t count = wanted == 0 ? size : wanted < 0 ? 0 - number : number;
-  const uint64_t matches = wanted == 0 ? UINT64_MAX : count;
-  if (pauses_for_search(c, list.collection(), {c.args[3], wanted >= 0, matches})) return;
+  const uint64_t count = wanted == 0 ? size : magnitude(wanted);
   // An entry is written only if there is something to remove; how much shows afterwards.
   if (index_of(list.collection(), c.args[3], wanted >= 0) == size) return c.reply.integer(0);
   std::string& operands = c.operands();
@@ -232,16 +219,22 @@ std::vector<uint64_t> find_all(const Collection& list, const Positions& search,
   return found;
 }
 
+void lpos_needs(Needs& n) {
+  int64_t rank = 1, count = 1, most = 0;
+  for (size_t i = 3; i + 1 < n.args.size(); i += 2) {
+    const auto is = [&](std::string_view name) { return equals_ignoring_case(n.args[i], name); };
+    if (!parse_int64(n.args[i + 1], is("rank") ? &rank : is("count") ? &count : &most)) return;
+  }
+  if (rank == 0 || count < 0 || most < 0) return;
+  n.search(1, {n.args[2], rank > 0, count == 0 ? UINT64_MAX : magnitude(rank) - 1 + count,
+               most == 0 ? UINT64_MAX : most});
+}
+
 void lpos_command(CommandContext& c) {
   Positions search;
   if (!parse_search(c, &search)) return;
   const Object* object = c.find_read(c.key(1));
   if (!c.expect_type(object, ObjectType::kList)) return;
-  const auto skipped = static_cast<uint64_t>(std::abs(search.rank) - 1);
-  const ListSearch::Wanted wanted{c.args[2], search.rank > 0,
-                                  search.count == 0 ? UINT64_MAX : skipped + search.count,
-                                  search.most == 0 ? UINT64_MAX : search.most};
-  if (object != nullptr && pauses_for_search(c, object->collection(), wanted)) return;
   std::vector<uint64_t> found;
   if (object != nullptr) found = find_all(object->collection(), search, c.args[2]);
   if (search.counted) {
@@ -394,25 +387,30 @@ constexpr CommandSpec kListCommands[] = {
                   "O(N) where N is the length of the list. Setting either the first or the last "
                   "element of the list is O(1).",
                   "Set the value of an element in a list by its index", "key index element"),
-    kListRows.row("linsert", 5, kWrite | kDenyOom, {kAddsToKey}, linsert_command, "2.2.0",
-                  "O(N) where N is the number of elements to traverse before seeing the value "
-                  "pivot. This means that inserting somewhere on the left end on the list (head) "
-                  "can be considered O(1) and inserting somewhere on the right end (tail) is O(N).",
-                  "Insert an element before or after another element in a list",
-                  "key <BEFORE | AFTER> pivot element"),
-    kListRows.row(
-        "lrem", 4, kWrite, {kRemovesFromKey}, lrem_command, "1.0.0",
-        "O(N+M) where N is the length of the list and M is the number of elements removed.",
-        "Remove elements from a list", "key count element"),
+    kListRows
+        .row("linsert", 5, kWrite | kDenyOom, {kAddsToKey}, linsert_command, "2.2.0",
+             "O(N) where N is the number of elements to traverse before seeing the value "
+             "pivot. This means that inserting somewhere on the left end on the list (head) "
+             "can be considered O(1) and inserting somewhere on the right end (tail) is O(N).",
+             "Insert an element before or after another element in a list",
+             "key <BEFORE | AFTER> pivot element")
+        .needing(linsert_needs),
+    kListRows
+        .row("lrem", 4, kWrite, {kRemovesFromKey}, lrem_command, "1.0.0",
+             "O(N+M) where N is the length of the list and M is the number of elements removed.",
+             "Remove elements from a list", "key count element")
+        .needing(lrem_needs),
     kListRows.row("ltrim", 4, kWrite, {kRemovesFromKey}, ltrim_command, "1.0.0",
                   "O(N) where N is the number of elements to be removed by the operation.",
                   "Trim a list to the specified range", "key start stop"),
-    kListRows.row("lpos", -3, kReadonly, {kReadsKey}, lpos_command, "6.0.6",
-                  "O(N) where N is the number of elements in the list, for the average case. When "
-                  "searching for elements near the head or the tail of the list, or when the "
-                  "MAXLEN option is provided, the command may run in constant time.",
-                  "Return the index of matching elements on a list",
-                  "key element [RANK rank] [COUNT num-matches] [MAXLEN len]"),
+    kListRows
+        .row("lpos", -3, kReadonly, {kReadsKey}, lpos_command, "6.0.6",
+             "O(N) where N is the number of elements in the list, for the average case. When "
+             "searching for elements near the head or the tail of the list, or when the "
+             "MAXLEN option is provided, the command may run in constant time.",
+             "Return the index of matching elements on a list",
+             "key element [RANK rank] [COUNT num-matches] [MAXLEN len]")
+        .needing(lpos_needs),
     kListRows.row("lmove", 5, kWrite | kDenyOom,
                   {kTakesFromKey, KeySpec::range(kKeyRW | kKeyInsert, 2, 2)}, lmove_command,
                   "6.2.0", "O(1)",

@@ -346,7 +346,7 @@ constexpr CommandSpec kSetCommands[] = {
                  kIntersectionCost,
                  "Returns the number of members of the intersect of multiple sets.",
                  "numkeys key [key ...] [LIMIT limit:integer]"),
-    kSetRows.row("sinterstore", -3, kWrite | kDenyOom, {kUpdatesKey, kReadRest}, sinter_command,
+    kSetRows.row("sinterstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sinter_command,
                  "1.0.0", kIntersectionCost, "Stores the intersect of multiple sets in a key.",
                  "destination:key key [key ...]"),
     kSetRows.row("sismember", 3, kReadonly | kFast, {kLooksAtKey}, sismember_command, "1.0.0",

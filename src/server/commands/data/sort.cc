@@ -395,7 +395,8 @@ void sort(CommandContext& c, bool may_store) {
   }
   if (object != nullptr) expect_room_for(*object);
   const bool may_pause = c.may_pause() && !c.borrows();
-  std::unique_ptr<CallProgress> progress = may_pause ? std::move(c.origin.progress) : nullptr;
+  std::unique_ptr<CallProgress> progress =
+      may_pause ? std::move(c.origin.request.progress) : nullptr;
   if (progress == nullptr) progress = std::make_unique<SortReads>();
   auto& reads = static_cast<SortReads&>(*progress);
   if (may_pause && misses_reads({c, options, reads, true}, object)) {

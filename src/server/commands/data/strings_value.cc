@@ -176,6 +176,18 @@ void put_pairs(CommandContext& c) {
              [&c](size_t i, const KeyRef& key) { string_put(c, key, c.args[i + 1]); });
 }
 
+// SET and the deletions need no value, unless they are to return it or to compare it.
+void set_needs(Needs& n) {
+  const auto asks = [](std::string_view option) {
+    return equals_ignoring_case(option, "get") || equals_ignoring_case(option.substr(0, 2), "if");
+  };
+  if (std::ranges::any_of(n.args.subspan(3), asks)) n.value(1);
+}
+
+void compared_needs(Needs& n) {
+  if (n.args.size() > 2) n.value(1);
+}
+
 void set_command(CommandContext& c) {
   const KeyRef key = c.key(1);
   if (c.argc() > 3) return set_with_options(c, key);
@@ -318,15 +330,19 @@ void delex_command(CommandContext& c) {
 constexpr auto kInsertOnly = KeySpec::range(kKeyOW | kKeyInsert, 1, 1);
 
 constexpr CommandSpec kStringValueCommands[] = {
-    kStringRows.row(
-        "delex", -2, kWrite | kFast,
-        {KeySpec::range(kKeyRW | kKeyDelete | kKeyVariableFlags, 1, 1)}, delex_command, "8.4.0",
-        "O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.",
-        "Deletes a key, if its value or the digest of that is as given.",
-        "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]"),
-    kStringRows.row("delifeq", 3, kWrite, {KeySpec::range(kKeyRM | kKeyAccess | kKeyDelete, 1, 1)},
-                    delifeq_command, "9.0.0", "O(1)", "Deletes a key if its value is as given.",
-                    "key value"),
+    kStringRows
+        .row("delex", -2, kWrite | kFast,
+             {KeySpec::range(kKeyRW | kKeyDelete | kKeyVariableFlags, 1, 1)}, delex_command,
+             "8.4.0",
+             "O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.",
+             "Deletes a key, if its value or the digest of that is as given.",
+             "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]")
+        .needing(compared_needs),
+    kStringRows
+        .row("delifeq", 3, kWrite, {KeySpec::range(kKeyRM | kKeyAccess | kKeyDelete, 1, 1)},
+             delifeq_command, "9.0.0", "O(1)", "Deletes a key if its value is as given.",
+             "key value")
+        .needing(compared_needs),
     kStringRows.row("digest", 2, kReadonly | kFast, {kReadsKey}, digest_command, "8.4.0",
                     "O(N) where N is the length of the string value.",
                     "Returns the XXH3 hash of a string value.", "key"),
@@ -364,14 +380,16 @@ constexpr CommandSpec kStringValueCommands[] = {
                     "Sets both string value and expiration time in milliseconds of a key. The key "
                     "is created if it doesn't exist.",
                     "key milliseconds value"),
-    kStringRows.row("set", -3, kWrite | kDenyOom,
-                    {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate | kKeyVariableFlags, 1, 1)},
-                    set_command, "1.0.0", "O(1)",
-                    "Sets the string value of a key, ignoring its type. The key is created if it "
-                    "doesn't exist.",
-                    "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] "
-                    "[GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
-                    "unix-time-milliseconds | KEEPTTL]"),
+    kStringRows
+        .row("set", -3, kWrite | kDenyOom,
+             {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate | kKeyVariableFlags, 1, 1)},
+             set_command, "1.0.0", "O(1)",
+             "Sets the string value of a key, ignoring its type. The key is created if it "
+             "doesn't exist.",
+             "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] "
+             "[GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+             "unix-time-milliseconds | KEEPTTL]")
+        .needing(set_needs),
     kStringRows.row(
         "setex", 4, kWrite | kDenyOom, {kOverwritesKey}, setex_command, "2.0.0", "O(1)",
         "Sets the string value and expiration time of a key. Creates the key if it doesn't exist.",

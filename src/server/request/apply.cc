@@ -1,0 +1,251 @@
+// Session: a request that has been admitted and prepared is queued, answered again or run, and its
+// reply is held until what it shows is committed.
+#include <string>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "resp/protocol/refusals.h"
+#include "server/copies.h"
+#include "server/cross_shard/cross_shard_request.h"
+#include "server/script_run.h"
+#include "server/server.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+namespace {
+
+// A gateway numbers WATCH only to say which of its clients watches.
+bool names_watcher(const Command& command, const WriteTag& number) {
+  return number.given() && command.spec.name == "watch";
+}
+
+// What another server has carried out is applied here as it was there, whatever the setting says.
+bool rolls_back(const Session& session, const Command& command, const Options& options) {
+  if (!command.has(kRunsQueue) && !command.has(kNoMandatoryKeys)) return false;
+  return (options.transaction_rollback && session.source == nullptr) ||
+         (session.effective_flags(command) & kRollsBack) != 0;
+}
+
+// Whether the error of a command that has begun is the node's own refusal, after which the command
+// may come again. For a script, the text does not show that (G5).
+bool is_refusal(CommandContext& c, const ReplyWriter::Mark& start) {
+  // EXEC is refused only before it begins, and error_at() would copy all the values in its reply.
+  if (c.command.has(kRunsQueue)) return false;
+  if (!invites_retry(c.reply.error_at(start).value_or(""))) return false;
+  if (!c.command.has(kNoMandatoryKeys)) return !c.has_shard() || !c.shard().has_emitted();
+  const NodeRequest::Nesting& script = c.origin.request.nesting;
+  HF_ASSERT(!script.turned_away || !script.changed || mutant(Mutant::kRefuseWithinScript));
+  return script.turned_away;
+}
+
+// A transaction has been prepared for the values of its keys, so it can only meet pages.
+bool may_meet_cold_data(const Shards& shards, uint32_t flags) {
+  const bool has_script = (flags & kNoMandatoryKeys) != 0;
+  return (has_script || (flags & kUsesPages) != 0) && shards.any([has_script](Shard& shard) {
+    return shard.keyspace().parts().cold_count() > 0 ||
+           (has_script && shard.keyspace().cold().count() > 0);
+  });
+}
+
+}  // namespace
+
+FrontClient::Greeting Session::greeting() const {
+  return {server_.shards().in_cluster() ? "cluster" : "standalone",
+          master_of(server_) ? "replica" : "master"};
+}
+
+void Session::refuse(const Command* command, std::string_view reason) {
+  RedisSource& followed = server_.source();
+  // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
+  if (followed.is_stream(source.get()) && !reason.starts_with("ERR ")) return followed.go_back();
+  // A gateway has sent the commands and EXEC already, and they must not run one by one.
+  if (of_gateway() && command != nullptr && command->spec.name == "multi") in_multi = true;
+  const uint64_t start = output.position();
+  reply.error(front.note_refusal(*this, command, reason));
+  front.stats().calls.count_error(reply.last_error_code());
+  followed.failed(source.get(), command, reason, {});
+  if (!wants_reply()) output.rewind(start);
+  finish_reply(command, start, {});
+}
+
+// A gateway's WATCH behind MULTI is queued too, as the check of the keys that its client watches.
+bool Session::goes_into_queue(const Command& command, const WriteTag& number) const {
+  return queues(command) || (in_multi && names_watcher(command, number) && may_span_shards());
+}
+
+// Returns the `cheap_bytes` of Rollback::begin() if the script or transaction may have to be
+// undone. An undo that is only meant to save a read must not read much itself.
+[[gnu::always_inline]] inline std::optional<uint64_t> Session::begin_nesting(
+    const CommandContext& context, const Route& route, int64_t now_ns) {
+  constexpr uint64_t kCheapBytes = 16 << 20, kCheaperThanReadsBytes = 256 << 10;
+  const Command& command = context.command;
+  const uint32_t flags = effective_flags(command);
+  const bool has_script = (flags & kNoMandatoryKeys) != 0;
+  NodeRequest::Nesting& nesting = request.nesting;
+  nesting = {.home = route.keyless ? route.shard : nullptr,
+             .may_prepare = may_meet_cold_data(server_.shards(), flags)};
+  if (source == nullptr && has_script) nesting.ends_ns = server_.executor().end_of_scripts(now_ns);
+  if (rolls_back(*this, command, server_.options())) return 0;
+  const auto may_reach = [&] {
+    return (may_span_shards() || may_span_node(*this, server_)) &&
+           may_reach_out(server_.scripting().scripts(), context, queue_of(command));
+  };
+  if (nesting.ends_ns != 0 || (has_script && may_reach())) return kCheapBytes;
+  return nesting.may_prepare ? std::optional(kCheaperThanReadsBytes) : std::nullopt;
+}
+
+// Begins the entry and runs the handler. `alone`: the entry is not shared with like requests.
+[[gnu::always_inline]] inline void Session::run_here(CommandContext& context, const Route& route,
+                                                     bool alone, int64_t* clock_ns) {
+  Executor& executor = server_.executor();
+  const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
+  const std::optional<uint64_t> undo =
+      nests ? begin_nesting(context, route, *clock_ns) : std::nullopt;
+  const auto hits = front.stats().keyspace_hits, misses = front.stats().keyspace_misses;
+  executor.begin(context, route, alone || undo ? 0 : server_.batch().run);
+  if (undo) {
+    executor.run_undoable(context, route, clock_ns, *undo);
+  } else if (!nests && !route.everywhere && context.keyspace().parts().cold_count() > 0) {
+    executor.run_or_meet_pages(context, clock_ns);
+  } else {
+    executor.run(context, clock_ns);
+  }
+  if (context.restart() != CommandContext::Restart::kPrepared) return;
+  front.stats().keyspace_hits = hits;
+  front.stats().keyspace_misses = misses;
+  if (nests) request.shown = std::max(request.shown, request.nesting.shown);
+}
+
+// The request has been undone, and stays in the buffer.
+void Session::start_over(const CommandContext& context) {
+  if (context.restart() == CommandContext::Restart::kPrepared) return block(BlockReason::kData);
+  request.stage = NodeRequest::Stage::kReachesOut;
+  repeat_call(0);
+}
+
+// Adds to the command's entry what keeps a gateway or a source from running it twice.
+[[gnu::always_inline]] inline void Session::record_outcome(CommandContext& context,
+                                                           const Route& route,
+                                                           const WriteTag& number,
+                                                           const ReplyWriter::Mark& start,
+                                                           bool traced) {
+  const bool failed = reply.error_count() != start.errors;
+  if (failed && is_refusal(context, start)) {
+    if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+  } else {
+    if (number.given()) remember_outcome(context, route, number, start.position);
+    if (failed && context.command.has(kNoMandatoryKeys) && !traced) {
+      mark_as_run(start.position, false);
+    }
+  }
+  if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
+    server_.source().carried_out(*route.shard, settings.db);
+  }
+}
+
+void Session::apply(const Command& command, const ParsedRequest& parsed, const Route& route,
+                    int64_t now_ms, int64_t* clock_ns) {
+  const auto args = args_of(parsed);
+  const uint64_t start = output.position();
+  WriteTag number = std::exchange(request.number, {});
+  auto slots = std::move(request.slots);
+  request.stage = NodeRequest::Stage::kNew;
+  const bool watches = names_watcher(command, number);
+  if (watches) transaction().watcher = watcher_name(number);
+  if (goes_into_queue(command, number)) {
+    request.number = number;  // it is EXEC's
+    transaction().queue(command, args, route, multi_refused);
+    reply.simple("QUEUED");
+    return finish_reply(nullptr, start, {});
+  }
+  if (watches) number = {};
+  Executor& executor = server_.executor();
+  CommandContext context({*this, command, args, reply, now_ms}, *this, server_, executor, route);
+  context.set_first_key(parsed.key, parsed.key_index);
+  context.within = slots.get();
+  last_command = &command;
+  if (server_.scripting().running != nullptr) {  // Its entry is open, and this command only reads.
+    executor.run(context, clock_ns);
+    return finish_reply(&command, start, context.observed());
+  }
+  if (number.given() && !is_first_run(context, route, number)) return;
+  if (route.spans) {
+    request.nesting = {};
+    run_over_shards(context, route, number, parsed.traced,
+                    rolls_back(*this, command, server_.options()));
+    *clock_ns = server_.clock().mono_ns();
+    return;
+  }
+  CallTimes times{request.came_ns, *clock_ns};
+  const ReplyWriter::Mark mark{start, reply.error_count()};
+  run_here(context, route, parsed.traced || &command != parsed.command, clock_ns);
+  times.applied_ns = *clock_ns;
+  if (context.waits() && (context.starts_over() || block_reason_ == BlockReason::kRepeat)) {
+    executor.end(context, route, times);
+    if (!context.starts_over()) depends_on.add(context.observed());
+    output.rewind(start);
+    request.number = number;
+    request.slots = std::move(slots);
+    if (context.starts_over()) start_over(context);
+  } else {
+    record_outcome(context, route, number, mark, parsed.traced);
+    const CommitPoint wrote = executor.end(context, route, times);
+    depends_on.add(context.observed());
+    if (parsed.traced) {
+      trace_reply(context, wrote, times, start);
+      end_command(&command);
+    } else {
+      finish_reply(&command, start, context.observed());
+    }
+  }
+  settle_pushes();
+  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
+void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
+                          int64_t* clock_ns) {
+  const auto args = args_of(parsed);
+  const uint64_t start = output.position();
+  last_command = parsed.command;
+  Executor& executor = server_.executor();
+  CommandContext context({*this, *parsed.command, args, reply, now_ms}, *this, server_, executor,
+                         route);
+  context.set_first_key(parsed.key, parsed.key_index);
+  executor.begin(context, route, server_.batch().run);
+  CallTimes times{request.came_ns, *clock_ns};
+  executor.run(context, clock_ns);
+  times.applied_ns = *clock_ns;
+  executor.end(context, route, times);
+  depends_on.add(context.observed());
+  if (block_reason_ == BlockReason::kRepeat) {
+    output.rewind(start);
+  } else {
+    finish_reply(parsed.command, start, context.observed());
+  }
+  settle_pushes();
+  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
+// The reply from `start` on waits until all that it shows is committed, or is dropped.
+void Session::finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on) {
+  if (wants_reply(ran)) {
+    front.send_reply(*this, start, rests_on);
+  } else {
+    output.rewind(start);
+  }
+  end_command(ran);
+}
+
+// Sends what the command had to tell to others, and to its own client behind the reply.
+void Session::settle_pushes() {
+  front.deliveries().replied();
+  front.tracking().after_reply(*this);
+  if (front.deliveries().pending()) {
+    const bool waits = clients().memory().slows_publishers() && front.deliveries().adds_to_flood();
+    front.deliveries().settle(depends_on);
+    if (waits) wait_for_subscribers();
+  }
+  if (front.relay().pending()) front.relay().settle(depends_on);
+}
+
+}  // namespace holdfast

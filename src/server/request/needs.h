@@ -1,0 +1,83 @@
+// Needs: what the commands of a request lack before they can run without holding up other clients.
+//
+// Needs come from one look at the data, which changes nothing and holds for this turn only. The
+// values of a command's keys follow from its row. A row that needs more names a function
+// (CommandSpec::needs).
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "replica/devices/volume.h"
+#include "replica/shards.h"
+#include "resp/command.h"
+#include "store/types/list_search.h"
+
+namespace holdfast {
+
+inline bool has_cold_data(Shard& shard) {
+  return shard.keyspace().cold().may_exist() || shard.keyspace().parts().cold_count() > 0;
+}
+
+class Needs {
+ public:
+  // A key's object, or null if it is absent or not here.
+  struct Found {
+    Shard* shard = nullptr;
+    DbId db = 0;
+    KeyRef key;
+    const Object* object = nullptr;
+    std::vector<Part*> pages = {};  // the cold ones, if the object itself is in memory
+  };
+  struct Search {
+    Collection list;
+    const CollectionLimits* limits;
+    ListSearch::Wanted wanted;
+  };
+
+  enum class Caller : uint8_t { kClient, kTransactionOrScript, kSource };
+
+  Needs(Shards& all, Caller from, const Volumes* own = nullptr)
+      : shards(all), caller(from), volumes(own) {}
+
+  // `db` is logical. A call with wrong arguments needs nothing, because its handler refuses it.
+  void add(const Command& command, std::span<const std::string_view> words, int db);
+  // Does the same for words that were kept as strings.
+  void add_kept(const Command& command, std::span<const std::string> words, int db);
+  // Adds the whole value of a key that is going to be copied.
+  void add_copy(int its_db, std::string_view key) { add_value(find(its_db, key), true); }
+  bool empty() const { return cold.empty() && searches.empty() && !blocks && !awaits_copies; }
+
+  // --- for the function of a row ---
+  Found find(size_t argument) const { return find(db, args[argument]); }
+  void value(size_t argument) { add_value(find(argument), false); }
+  void search(size_t argument, const ListSearch::Wanted& wanted);
+
+  Shards& shards;
+  const Caller caller;
+  const Volumes* const volumes;
+  std::span<const std::string_view> args;  // of the command that is being added
+  int db = 0;
+
+  std::vector<Found> cold;  // Each value is there once.
+  uint64_t cold_bytes = 0;
+  std::vector<Search> searches;
+  // Asks for blocks of a volume. It returns true if all are here, and else calls back later.
+  std::function<bool(const std::function<void()>&)> blocks;
+  bool awaits_copies = false;  // The copies of the shard have to end first.
+
+ private:
+  Found find(int logical_db, std::string_view name) const;
+  void add_value(Found found, bool with_pages);
+
+  std::set<const Object*> added_;
+};
+
+}  // namespace holdfast

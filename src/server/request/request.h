@@ -1,0 +1,66 @@
+// NodeRequest: what a session knows of the first request in its buffer, until that has been
+// answered.
+//
+// A request that waits stays in the buffer and takes its steps again from the first (run.cc). Only
+// what is kept here survives the wait.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "replica/transactions/steps.h"
+#include "store/key.h"
+#include "store/outcomes.h"
+
+namespace holdfast {
+
+class CrossShardRequest;
+class Preparation;
+class Shard;
+
+// What a command has done so far, while it pauses (CommandContext::repeat).
+struct CallProgress {
+  virtual ~CallProgress() = default;
+};
+
+struct NodeRequest {
+  enum class Stage : uint8_t {
+    kNew,
+    kReachesOut,  // It has a script, and has to begin anew over several shards.
+    kAnswered,    // It was decided together with another, and only has to be dropped.
+  };
+
+  NodeRequest();
+  ~NodeRequest();
+  // Forgets all but the number and the slots, which a prefix may have set for the next request.
+  void end();
+
+  WriteTag number;      // TAG
+  bool guards = false;  // The number came by BEFORE, and names a write that must not have run.
+  std::unique_ptr<const std::vector<SlotRange>> slots;  // WITHIN; null: all that are served here
+
+  int64_t came_ns = 0;  // when it was read
+  bool has_waited = false;
+  Stage stage = Stage::kNew;
+  uint32_t shown = 0;                        // commands that monitors saw before it started over
+  AttemptId traced_lock;                     // the last that it has waited for, if it is traced
+  std::unique_ptr<Preparation> preparation;  // null: it has lacked nothing
+  std::unique_ptr<CallProgress> progress;
+  std::unique_ptr<CrossShardRequest> over_shards;
+
+  // One run of its script or transaction.
+  struct Nesting {
+    int64_t ends_ns = 0;          // when its scripts are ended; 0: never
+    const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
+    bool may_prepare = false;     // it starts over if it meets cold data, and can still be undone
+    bool meets_pages = false;     // the command that runs ends at a cold page (PageIsCold)
+    bool changed = false;         // one of its commands has written or published
+    bool turned_away = false;     // before that, the node refused one of them for the moment
+    uint32_t shown = 0;           // commands that monitors have seen
+  } nesting;
+};
+
+}  // namespace holdfast

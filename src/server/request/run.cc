@@ -1,0 +1,347 @@
+// Session: the way of a request. It is routed, admitted (admit.cc), prepared (preparation.h) and
+// applied (apply.cc), whether it comes from a client, a gateway or a source.
+//
+// A request that has to wait stays in the buffer, and then takes all steps again.
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "replica/replica.h"
+#include "resp/protocol/refusals.h"
+#include "server/cross_shard/cross_shard_request.h"
+#include "server/request/preparation.h"
+#include "server/server.h"
+#include "server/sync/source_conn.h"
+
+namespace holdfast {
+namespace {
+
+// So much is sent within the turn: what many clients are told at its end had left the caches, and
+// took memory for all of them at once.
+constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
+
+// A request that waits for a move or a lock looks again after so long.
+constexpr int64_t kLookAgainMs = 20;
+// With these flags, a command may use several shards although the keys that it names do not.
+constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
+
+// Builds without optimisation check that is_plain() overlooks no reason to wait or to refuse.
+#ifdef __OPTIMIZE__
+constexpr bool kChecksPlain = false;
+#else
+constexpr bool kChecksPlain = true;
+#endif
+
+// By Admission::Wait.
+constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
+                                     BlockReason::kRoom};
+
+// TAG and its like have no reply, and belong to the command behind them.
+bool is_prefix(const Command* named, std::span<const std::string_view> args) {
+  const Command* command = named == nullptr ? nullptr : named->called(args);
+  return command != nullptr && command->has(kSkipMonitor) && command->has(kSkipSlowlog) &&
+         command->has(kNoAuth);
+}
+
+bool is_queued(const Session& session, const Command* command) {
+  return session.in_multi && (command == nullptr || !command->has(kRunsQueue));
+}
+
+// Whether the command waits for something of its own, and others could go on meanwhile. A wait for
+// the log is short, unless the shard's indexes are behind or fall behind in it.
+bool is_own_wait(BlockReason reason, Shard* full_log) {
+  if (reason == BlockReason::kLog) return !full_log->keyspace().catalog().indexes().empty();
+  return reason == BlockReason::kData || reason == BlockReason::kRoom ||
+         reason == BlockReason::kLock || reason == BlockReason::kRepeat;
+}
+
+// Whether a command that has begun, and now waits for this, is going to run again.
+bool stays_in_buffer(BlockReason reason) {
+  return reason == BlockReason::kData || reason == BlockReason::kRepeat ||
+         reason == BlockReason::kShards;
+}
+
+bool may_be_cold(const Shards& shards, const Route& route) {
+  if (route.shard != nullptr && !route.everywhere) return has_cold_data(*route.shard);
+  return shards.any(has_cold_data);
+}
+
+[[gnu::noinline]] bool lacks_something(Shards& shards, const Command& command,
+                                       std::span<const std::string_view> args, int db) {
+  Needs needs(shards, Needs::Caller::kClient);
+  needs.add(command, args, db);
+  return !needs.empty();
+}
+
+}  // namespace
+
+NodeRequest::NodeRequest() = default;
+NodeRequest::~NodeRequest() = default;
+
+void NodeRequest::end() {
+  over_shards = nullptr;
+  progress = nullptr;
+  preparation = nullptr;
+  traced_lock = {};
+  shown = 0;
+  stage = Stage::kNew;
+  has_waited = false;
+}
+
+// --- the steps ---
+
+[[gnu::always_inline]] inline Route Session::route_of(const ParsedRequest& parsed) {
+  const auto args = args_of(parsed);
+  Route route = server_.router().route(in_multi ? transaction_.get() : nullptr, settings.db,
+                                       parsed.command, args);
+  // Another client's request spans shards only if it is a script that has started over.
+  if ((of_gateway() || route.everywhere) && parsed.command != nullptr &&
+      (route.crosses_slots || request.slots != nullptr ||
+       (parsed.command->flags & kMaySpan) != 0)) {
+    route = widen(route, *parsed.command, args);
+  }
+  if (is_listening(parsed.command)) {
+    server_.subscriber_links().before_request(*this);
+    if (server_.shards().in_cluster()) route = {.everywhere = true};
+  }
+  return route;
+}
+
+// Returns what the request waits for, or kNone if it has ended. `place`: in the batch.
+BlockReason Session::take_steps(const ParsedRequest& parsed, size_t place, size_t bytes,
+                                const Route& route, int64_t now_ms, int64_t* clock_ns) {
+  const auto args = args_of(parsed);
+  const Command* command = parsed.command == nullptr ? nullptr : parsed.command->called(args);
+  Verdict verdict = command == nullptr ? Verdict() : admit(*command, parsed, route, now_ms);
+  const bool is_admitted = command != nullptr && verdict.goes();
+  if (is_admitted && !queues(*command) &&
+      (may_be_cold(server_.shards(), route) || (effective_flags(*command) & kUsesPages) != 0)) {
+    verdict.wait = prepare(*command, args, place, route);
+  }
+  if (verdict.wait != BlockReason::kNone) return verdict.wait;
+
+  SourceStream* const stream = source.get();
+  const auto offsets =
+      stream == nullptr ? SourceStream::Offsets() : stream->note(parsed.command, bytes);
+  if (is_admitted) {
+    apply(*command, parsed, route, now_ms, clock_ns);
+  } else if (Front::called(*this, parsed.command, args) != nullptr) {  // That refuses the unknown.
+    request.number = {};
+    request.slots = nullptr;
+    request.traced_lock = {};
+    refuse(command, verdict.refusal);
+  }
+  if (block_reason_ == BlockReason::kData && stream != nullptr) stream->go_back(offsets);
+  return stays_in_buffer(block_reason_) ? block_reason_ : BlockReason::kNone;
+}
+
+// The branches of a request over shards are prepared where they run, so it only waits for room.
+BlockReason Session::prepare(const Command& command, std::span<const std::string_view> args,
+                             size_t place, const Route& route) {
+  const bool has_room = !server_.memory().makes_room();
+  if (route.spans && has_room) return BlockReason::kNone;
+  const Needs::Caller caller = source != nullptr         ? Needs::Caller::kSource
+                               : command.has(kRunsQueue) ? Needs::Caller::kTransactionOrScript
+                                                         : Needs::Caller::kClient;
+  Needs needs(server_.shards(), caller, server_.hooks().volumes);
+  visit_commands(queue_of(command), command, args, settings.db,
+                 std::bind_front(&Needs::add, &needs));
+  if (route.spans) return needs.cold.empty() ? BlockReason::kNone : BlockReason::kRoom;
+  if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
+  const Preparation::State state = preparation().step(needs, has_room);
+  if (source != nullptr) source->awaits_copies = needs.awaits_copies;
+  if (state == Preparation::State::kReady) return BlockReason::kNone;
+  if (state == Preparation::State::kLacksRoom) return BlockReason::kRoom;
+  if (!needs.cold.empty()) read_ahead(place + 1);
+  return BlockReason::kData;
+}
+
+void Session::read_ahead(size_t place) {
+  Needs needs(server_.shards(), Needs::Caller::kClient);
+  for (const ParsedRequest& later : std::span(server_.batch().requests).subspan(place)) {
+    const Command* command =
+        later.command == nullptr ? nullptr : later.command->called(args_of(later));
+    if (command != nullptr) needs.add(*command, args_of(later), settings.db);
+  }
+  Preparation::read_ahead(needs, server_.memory().bytes());
+}
+
+Preparation& Session::preparation() {
+  if (request.preparation == nullptr) {
+    request.preparation =
+        std::make_unique<Preparation>(server_.reactor(), server_.memory(), [this] {
+          if (block_reason_ == BlockReason::kData) unblock();
+        });
+  }
+  return *request.preparation;
+}
+
+// Whether none of the features is in use that could make the request wait, refuse it, or change how
+// it runs. Nearly all requests at a single server are such, and skip admit() and prepare().
+[[gnu::always_inline]] inline bool Session::is_plain(const ParsedRequest& parsed,
+                                                     const Route& route, int64_t now_ms) {
+  constexpr uint32_t kSpecial = kRunsQueue | kNoMandatoryKeys | kOnWal | kOnVolume;
+  constexpr uint32_t kMayGrow = kWrite | kDenyOom | kMayReplicate;
+  const Command* command = parsed.command;
+  Shard* shard = server_.shards().only();
+  if (shard == nullptr || !shard->replica()->core().alone() || of_gateway() || in_multi ||
+      command == nullptr || (command->flags & kSpecial) != 0 || parsed.traced ||
+      !command->subcommands.empty() || !command->spec.handler || !command->arity_ok(parsed.argc)) {
+    return false;
+  }
+  if (source != nullptr || subscribed() || request.slots != nullptr || !refused_slots_.empty() ||
+      moves_awaited_ != 0 || !user->unrestricted() || front.access().needs_auth(*this) ||
+      front.paused(now_ms)) {
+    return false;
+  }
+  if (!shard->serves() || has_cold_data(*shard) || server_.loading() != nullptr ||
+      server_.follows() || server_.scripting().running != nullptr || server_.memory().is_over()) {
+    return false;
+  }
+  if (command->has(kUsesPages) && command->spec.needs != nullptr &&
+      lacks_something(server_.shards(), *command, args_of(parsed), settings.db)) {
+    return false;
+  }
+  if ((command->flags & kMayGrow) == 0) return true;
+  const Admission& admission = server_.admission();
+  return admission.full_log(id(), route, command->has(kDenyOom)) == nullptr &&
+         !admission.lacks_memory(id()) && admission.refusal(shard, command->flags).empty();
+}
+
+// --- a buffer of requests ---
+
+// False: the request waits. Otherwise `used` is moved to its end.
+[[gnu::always_inline]] inline bool Session::run_request(size_t place, const Arrival& arrival,
+                                                        size_t* used, int64_t* clock_ns) {
+  const ParsedRequest parsed = server_.batch().requests[place];
+  // A gateway sends a TAG with each write. It needs no checks, and leaves the entry open.
+  if (parsed.is_tag && of_gateway() && !in_multi) {
+    *used = parsed.end;
+    front.stats().calls.ran(*parsed.command, 0);
+    take_tag(args_of(parsed));
+    return true;
+  }
+  // Older gateways do not name their connections. Any user may claim to be a gateway, so that must
+  // give no right that the user lacks.
+  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
+    refused_writes_ = std::make_unique<RefusedWrites>();
+  }
+  const Route route = route_of(parsed);
+  // Like requests of a pipeline share an entry, and so do all that a source has sent together.
+  if (source != nullptr ? *used == 0 : !parsed.same_command) ++server_.batch().run;
+  // A transaction is turned away at its EXEC, or the rest of it would run outside of it.
+  const bool may_leave = shared_link != nullptr && !is_queued(*this, parsed.command);
+  BlockReason wait = BlockReason::kNone;
+  if (may_leave && (shared_link->turns_away() || route.spans) &&
+      !is_prefix(parsed.command, args_of(parsed))) {
+    turn_away();
+  } else if (server_.admission().turn_is_over(id(), *clock_ns - arrival.mono_ns) &&
+             server_.scripting().running == nullptr && source == nullptr) {
+    wait = BlockReason::kTurn;
+  } else if (is_plain(parsed, route, arrival.wall_ms)) {
+    HF_ASSERT(!kChecksPlain || admit(*parsed.command, parsed, route, arrival.wall_ms).goes());
+    apply_plain(parsed, route, arrival.wall_ms, clock_ns);
+    if (block_reason_ == BlockReason::kRepeat) wait = block_reason_;
+  } else {
+    wait = take_steps(parsed, place, parsed.end - *used, route, arrival.wall_ms, clock_ns);
+  }
+  if (wait != BlockReason::kNone) {
+    if (!may_leave || !is_own_wait(wait, full_log_)) {
+      wait_for(wait);
+      return false;
+    }
+    turn_away();
+  }
+  *used = parsed.end;
+  if (request.has_waited || request.preparation || request.progress) request.end();
+  request.came_ns = arrival.mono_ns;
+  if (output.unsent_bytes() >= kSendAtOnceBytes) {
+    if (!output.held()) send_now();
+    wait_for_itself();
+  }
+  return true;
+}
+
+// `clock_ns`: when the input was read; set to the end of the last command.
+size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
+  size_t used = 0;
+  const Arrival arrival{server_.clock().wall_ms(), *clock_ns};
+  server_.shards().set_access_clock(static_cast<uint32_t>(arrival.wall_ms / 1000));
+  last_active_ms_ = arrival.wall_ms;
+  if (request.stage == NodeRequest::Stage::kAnswered && may_run()) [[unlikely]] {
+    std::vector<std::string_view> words;
+    RequestParser().parse(input, &used, &words, {input.size(), true});
+    request.end();
+  }
+  if (!request.has_waited) request.came_ns = arrival.mono_ns;
+  bool all_ran = false;
+  while (may_run() && !all_ran) {
+    size_t parsed_to = used;
+    const bool well_formed = parse_batch(input, &parsed_to);
+    resolve_batch();
+    const size_t count = server_.batch().requests.size();
+    if (count > 1) prefetch_batch(server_.batch(), server_.shards(), settings.db);
+    for (size_t i = 0; i < count && may_run(); ++i) {
+      if (!run_request(i, arrival, &used, clock_ns)) break;
+    }
+    parser_.forget_inline();
+    if (!may_run()) break;
+    if (!well_formed) {
+      protocol_error();
+      return input.size();
+    }
+    used = parsed_to;  // empty requests too
+    all_ran = count == 0 || used == input.size();
+  }
+  if (all_ran || used == input.size()) {
+    refused_slots_.clear();
+    moves_awaited_ = 0;
+  }
+  if (!all_ran) parser_.reset();  // Requests behind the one that waits are parsed again later.
+  return used;
+}
+
+// --- waiting ---
+
+void Session::wait_for(BlockReason reason) {
+  if (reason == BlockReason::kPause) request.over_shards.reset();  // Its locks can go.
+  request.has_waited = true;
+  if (blocked()) return;  // The command has begun, and has said itself what it waits for.
+  if (reason == BlockReason::kMove) {
+    return block(reason, kLookAgainMs, [this](ReplyWriter&) { ++moves_awaited_; });
+  }
+  block(reason, reason == BlockReason::kLock ? kLookAgainMs : 0);
+  if (reason == BlockReason::kLock) server_.wait_for_locks(*this);
+  if (const auto* wait = std::ranges::find(kAdmitted, reason); wait != std::end(kAdmitted)) {
+    server_.admission().enter(id(), request.came_ns, static_cast<Admission::Wait>(wait - kAdmitted),
+                              reason == BlockReason::kLog ? full_log_ : nullptr);
+  }
+}
+
+// The command has not run, and does not count as refused.
+void Session::turn_away() {
+  if (blocked()) end_waiting();
+  update_reading();
+  if (in_multi) discard_transaction();
+  request.number = {};
+  request.slots = nullptr;
+  request.end();
+  reply.error(kSendApart);
+  flush_soon();
+  if (!shared_link->turn_away()) close_now("it resumes none of its clients");
+}
+
+// Reading stays switched off while the requests run, because the session may well be blocked again.
+void Session::go_on(Admission::Wait wait) {
+  if (block_reason_ != kAdmitted[static_cast<size_t>(wait)]) return;
+  end_waiting();
+  process_buffered();
+}
+
+// What waits for room must not take more of it: the rest stays with the client.
+bool Session::has_room() const {
+  if (source != nullptr && block_reason_ == BlockReason::kData) return false;
+  return !blocked() || std::ranges::find(kAdmitted, block_reason_) == std::end(kAdmitted);
+}
+
+}  // namespace holdfast

@@ -1,0 +1,93 @@
+"""A request that holds a primary until it is replaced does not go on to hold the next one."""
+import contextlib
+import signal
+import time
+
+import pytest
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.group import Group
+from fixtures.harness import Client, Server, check, check_equal, main, wait_for
+
+SETTINGS = PATIENT, "engine.wal_bytes=16mb"
+BLAMED = "a primary was replaced because it computed"
+
+
+def prepare(c, seconds):
+    """Commands on the tag `a` that compute for at least so long."""
+    c("SET", "{a}text", "ab" * 1000)
+    command = "LCS", "{a}text", "{a}text", "LEN"
+
+    def took():
+        began = time.monotonic()
+        c(*command)
+        return time.monotonic() - began
+    return [command] * int(seconds / min(took() for _ in range(20)))
+
+
+def send_transaction(c, commands):
+    for command in [("MULTI",), *commands]:
+        c(*command)
+    c.send("EXEC")
+
+
+def check_blamed(c):
+    reply = str(c.read())
+    check(BLAMED in reply, reply[:200])
+
+
+@pytest.mark.parametrize("first", ["{a}count", "{b}count"], ids=["one_shard", "two_shards"])
+def test_in_a_cluster(first):
+    with Cluster(*SETTINGS, "cluster.busy_timeout_ms=2000", coordinators=1, gateways=1,
+                 shards=3) as cluster, \
+            cluster.client("g1", timeout=60) as c, cluster.client("g1", timeout=60) as other:
+        cluster.whole()
+        cluster.healthy()
+        send_transaction(c, [("INCR", first), *prepare(c, 20)])
+        check_equal(other("INCR", "{a}other"), 1)
+        check_blamed(c)
+        check_equal([c("GET", first), c("GET", "{a}other")], [None, b"1"])
+        check_equal(cluster.servers["g1"].log().count("a request is not sent again"), 1)
+        for name in cluster.storage():
+            cluster.servers[name].kill()
+
+
+@pytest.mark.parametrize("inside", [True, False], ids=["primarys_gateway", "lone_gateway"])
+def test_in_a_group(inside):
+    limit = f"cluster.busy_timeout_ms={2000 if inside else 6500}"
+    with Group(*SETTINGS, limit, gateway_ports=True) as group, contextlib.ExitStack() as stack:
+        first = group.primary()
+        port = group.gateways[first]
+        if not inside:
+            seeds = " ".join(f"127.0.0.1:{each}" for each in group.ports.values())
+            gateway = Server("mode=gateway", f"gateway.seeds={seeds}", PATIENT, limit)
+            port = stack.enter_context(gateway).port
+        c = stack.enter_context(Client(port, timeout=120))
+        send_transaction(c, [("INCR", "{a}count"), *prepare(c, 12 if inside else 30)])
+        check_blamed(c)
+        check_equal(c("INCR", "{a}count"), 1)
+        check(group.primary() != first, "a failover")
+        group.kill(first)
+
+
+def test_a_gateway_that_was_frozen_with_its_primary_blames_nobody():
+    with Group(*SETTINGS, "cluster.busy_timeout_ms=2000", gateway_ports=True) as group:
+        first = group.primary()
+        with Client(group.gateways[first], timeout=60) as c:
+            c("SET", "k", "v")
+            others = [server.process for n, server in group.servers.items() if n != first]
+            for process in others:
+                process.send_signal(signal.SIGSTOP)
+            send_transaction(c, [("RPUSH", "list", 2, 1), ("SORT", "list")])
+            time.sleep(0.1)
+            group.servers[first].process.send_signal(signal.SIGSTOP)
+            for process in others:
+                process.send_signal(signal.SIGCONT)
+            wait_for("the next primary", lambda: any(
+                group.shard(n)["role"] == b"primary" for n in group.servers if n != first))
+            time.sleep(2)
+            group.servers[first].process.send_signal(signal.SIGCONT)
+            check_equal(c.read(), [2, [b"1", b"2"]])
+
+
+if __name__ == "__main__":
+    main(globals())

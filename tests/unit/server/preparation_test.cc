@@ -1,0 +1,118 @@
+// Transactions and scripts that meet cold data: others do not wait for the reads, and nothing is
+// done or shown twice.
+#include <doctest/doctest.h>
+
+#include "tests/support/disk_server.h"
+
+namespace holdfast::preparation_test {
+namespace {
+
+using Words = std::vector<std::string>;
+
+constexpr int kJobs = 4000, kValues = 20;
+
+std::string job(int number) { return std::to_string(number) + std::string(100, 'j'); }
+std::string bulk(const std::string& text) {
+  return "$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
+}
+
+// It has a long list "q" and the strings "0" to "19", all on the device only.
+struct ColdServer : DiskServer {
+  ColdServer() {
+    CollectionLimits limits;
+    limits.large_bytes = limits.part_bytes = 1024;
+    limits.list_max_listpack_size = 8;
+    keyspace().set_limits(limits);
+    Words push = {"RPUSH", "q"};
+    for (int i = 0; i < kJobs; ++i) push.push_back(job(i));
+    run(push);
+    for (int i = 0; i < kValues; ++i) run({"SET", std::to_string(i), job(i)});
+    save();
+    keyspace().parts().cool(UINT64_MAX, true);
+    for (int round = 0; round < 4; ++round) shard().cold_values().cool(UINT64_MAX, 1'000'000);
+    REQUIRE(keyspace().parts().cold_count() > 300);
+    REQUIRE(keyspace().cold().count() >= kValues);
+  }
+  uint64_t reads_on_the_spot() { return shard().cold_values().stats().waited; }
+  std::string exec(const std::vector<Words>& commands) {
+    run({"MULTI"});
+    for (const Words& command : commands) run(command);
+    return run({"EXEC"});
+  }
+};
+
+}  // namespace
+
+TEST_CASE("preparation: a transaction has each of its lists searched ahead") {
+  ColdServer f;
+  CHECK(f.exec({{"INCR", "n"}, {"LPOS", "q", job(3000)}, {"LREM", "q", "1", job(3900)}}) ==
+        "*3\r\n:1\r\n:3000\r\n:1\r\n");
+  CHECK(f.reads_on_the_spot() < 5);
+}
+
+TEST_CASE("preparation: a script that has written starts over for a search") {
+  ColdServer f;
+  CHECK(f.run({"EVAL", "redis.call('INCR', 'n') return redis.call('LREM', 'q', 1, ARGV[1])", "0",
+               job(3900)}) == ":1\r\n");
+  CHECK(f.reads_on_the_spot() < 5);
+  CHECK(f.run({"GET", "n"}) == bulk("1"));
+}
+
+TEST_CASE("preparation: a transaction starts over for a page, and keeps its watch meanwhile") {
+  for (const bool changed : {false, true}) {
+    ColdServer f;
+    const auto client = f.connect();
+    for (const Words& words :
+         {Words{"WATCH", "w"}, {"MULTI"}, {"INCR", "n"}, {"LINDEX", "q", "2000"}}) {
+      client->run(words);
+    }
+    f.disk().hold_reads(0);
+    client->send({"EXEC"});
+    CHECK(client->received(20).empty());
+    CHECK(f.run({"EXISTS", "n"}) == ":0\r\n");
+    if (changed) f.run({"SET", "w", "1"});
+    f.disk().hold_reads(UINT64_MAX);
+    CHECK(client->received(100) == (changed ? "*-1\r\n" : "*2\r\n:1\r\n" + bulk(job(2000))));
+    CHECK(f.reads_on_the_spot() == 0);
+  }
+}
+
+TEST_CASE("preparation: subscribers and monitors see a script that starts over once") {
+  ColdServer f;
+  const auto subscriber = f.connect(), monitor = f.connect();
+  subscriber->run({"SUBSCRIBE", "news"});
+  monitor->run({"MONITOR"});
+  const std::string script =
+      "redis.call('PUBLISH', 'news', 'once') redis.call('INCR', 'n') "
+      "return {redis.pcall('GET', '1'), redis.pcall('GET', '2'), redis.call('GET', 'n')}";
+  CHECK(f.run({"EVAL", script, "0"}) == "*3\r\n" + bulk(job(1)) + bulk(job(2)) + bulk("1"));
+  CHECK(f.reads_on_the_spot() == 0);
+  CHECK(subscriber->received() == encode_request({"message", "news", "once"}));
+  CHECK(std::ranges::count(monitor->received(), '\n') == 6);
+}
+
+TEST_CASE("preparation: a script that meets one cold value after another still ends") {
+  ColdServer f;
+  const std::string script =
+      "local n = 0 for i = 0, 19 do n = n + #redis.call('GET', i) end return n";
+  CHECK(f.run({"EVAL", script, "0"}) == ":2030\r\n");
+  CHECK(f.reads_on_the_spot() == kValues - 5);
+}
+
+TEST_CASE("preparation: a script does not start over after what cannot be undone") {
+  ColdServer f;
+  const std::string script =
+      "redis.call('SELECT', 1) redis.call('FLUSHDB') redis.call('SELECT', 0) "
+      "return {redis.call('INCR', 'n'), redis.call('GET', '1')}";
+  CHECK(f.run({"EVAL", script, "0"}) == "*2\r\n:1\r\n" + bulk(job(1)));
+  CHECK(f.reads_on_the_spot() == 1);
+}
+
+TEST_CASE("preparation: a request that is refused reads nothing") {
+  ColdServer f;
+  f.run({"ACL", "SETUSER", "default", "resetkeys"});
+  CHECK(f.run({"GET", "1"}).starts_with("-NOPERM"));
+  CHECK(f.shard().cold_values().stats().fetched == 0);
+}
+
+}  // namespace holdfast::preparation_test
