@@ -17,7 +17,7 @@ _holdfast() {
   local access='--host --port --user --tls --cacert --check-names --cert --key'
   local settings='--port --dir --password --set'
   local source='--source-user --source-tls --source-cacert --source-check-names --source-cert --source-key'
-  local commands='cli cluster init demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
+  local commands='cli cluster init found relabel demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
   case $command in
     cli) words="$access --uri --scan --pattern --count --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
     cluster)
@@ -26,12 +26,13 @@ _holdfast() {
     init)
       words='--dir --name --days --no-tls --help'
       [ "$COMP_CWORD" -gt 2 ] || words+=' group cluster add renew' ;;
+    found) words="--seconds $access --help" ;;
     help) words="$commands --help" ;;
     status) words="$access --json --help" ;;
     rebalance) words="--dry-run --plan --wait $access --help" ;;
     remove) words="--forget --wait $access --help" ;;
     upgrade) words="finish $access --help" ;;
-    import) words="--check --replace --db --json-as-strings --to --follow --exact --scan --trust-events --rate --master $access $source --help" ;;
+    import) words="--check --replace --db --json-as-strings --to --follow --exact --scan --trust-events --rate --exclude --timeout --master $access $source --help" ;;
     cut-over) words="--accept $access $source --help" ;;
     compare) words="$access $source --help" ;;
     backup) words="--follow --prune --renew --rate $access --help" ;;
@@ -39,7 +40,7 @@ _holdfast() {
     export) words='--to --entry --for-valkey --no-field-expiry --help' ;;
     inspect) words='--log --records --help' ;;
     reference) words='--man --metrics --commands --help' ;;
-    check | health) words="$settings --help" ;;
+    check | health | relabel) words="$settings --help" ;;
     demo) words='--seconds --help' ;;
     verify | rescue | version) words=--help ;;
     *) words="$settings --empty --help --version" ;;

@@ -70,4 +70,21 @@ void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
   add_access(app, out);
 }
 
+void add_servers(CLI::App& app, const std::string& about, ServerChoice& out,
+                 std::vector<std::string>& hosts) {
+  app.add_option("--host", hosts, about)
+      ->type_name("HOST[:PORT]")
+      ->default_str(out.host)
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check([](const std::string& text) {
+        const Result<Address> address = Address::parse(text);
+        return host_mistake(address.ok() ? address.value().host : text);
+      });
+  app.add_option("--port", out.port, "The port of hosts that have none")
+      ->type_name("PORT")
+      ->capture_default_str();
+  add_access(app, out);
+}
+
 }  // namespace holdfast

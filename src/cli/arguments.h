@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <string>
+#include <vector>
 
 #include "resp/protocol/resp_client.h"
 
@@ -18,5 +19,8 @@ void add_path(CLI::App& app, const char* name, std::string& out, const char* abo
 void add_access(CLI::App& app, ServerChoice& out);
 // Adds the options for the host and the port, and those of add_access().
 void add_server(CLI::App& app, const std::string& about, ServerChoice& out);
+// Does the same for a tool that takes several servers. Each of `hosts` is HOST or HOST:PORT.
+void add_servers(CLI::App& app, const std::string& about, ServerChoice& out,
+                 std::vector<std::string>& hosts);
 
 }  // namespace holdfast

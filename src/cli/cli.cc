@@ -84,6 +84,8 @@ CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (name == "inspect" || name == "verify") return parsed.inspect;
   if (name == "rescue") return parsed.rescue;
   if (name == "rebalance" || name == "remove") return parsed.reshape;
+  if (name == "found") return parsed.found;
+  if (name == "relabel") return parsed.relabel;
   if (name == "upgrade") return parsed.upgrade;
   if (name == "import") return parsed.import;
   if (name == "cut-over") return parsed.cut_over;
@@ -155,6 +157,8 @@ ExitCode run_tool(const CliCommand& command) {
   if (const auto* local = std::get_if<LocalClusterCommand>(&command))
     return run_local_cluster(*local);
   if (const auto* init = std::get_if<InitCommand>(&command)) return run_init(*init);
+  if (const auto* found = std::get_if<FoundCommand>(&command)) return run_found(*found);
+  if (const auto* relabel = std::get_if<RelabelCommand>(&command)) return run_relabel(*relabel);
   unset_option_variables();  // some tools start servers of their own
   if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
     return inspect->quiet ? run_verify(*inspect) : run_inspect(*inspect);

@@ -8,7 +8,8 @@
 #include <variant>
 
 #include "cli/demo_command.h"
-#include "cli/status_command.h"
+#include "cli/init/identity_commands.h"
+#include "cli/status/status_command.h"
 #include "cli/tools.h"
 #include "cli/upgrade_command.h"
 
@@ -25,7 +26,8 @@ using CliCommand =
     std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
                  RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
                  BackupCommand, RestoreCommand, DemoCommand, ClientCommand, LocalClusterCommand,
-                 UpgradeCommand, InitCommand, PrintCommand, RefuseCommand>;
+                 UpgradeCommand, InitCommand, FoundCommand, RelabelCommand, PrintCommand,
+                 RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
 

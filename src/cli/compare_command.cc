@@ -4,24 +4,21 @@
 // differ are looked at again, a little later: what was written between two answers, or was still on
 // its way, is no difference. Of a Redis Cluster, each key is read at the primary that has its slot.
 
-#include <poll.h>
-
 #include <algorithm>
 #include <map>
-#include <memory>
 #include <set>
 #include <vector>
 
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
+#include "cli/import/source_nodes.h"
 #include "cli/key_scan.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "cli/value_comparison.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
-#include "resp/protocol/refusals.h"
-#include "store/key.h"
 
 namespace holdfast {
 namespace {
@@ -30,53 +27,26 @@ constexpr size_t kMostDoubts = 1000;     // keys that are looked at again togeth
 constexpr size_t kMostDifferent = 1000;  // then it is enough
 constexpr int kMostLooks = 10, kSettleMs = 100;
 
-// "HOST:PORT" of the primary to which the server redirects each slot; empty where it answers
-// itself, as a gateway or a single server does for all.
-Result<std::vector<std::string>> find_redirections(RespClient& server) {
-  std::vector<std::string> owners(kSlotCount);
-  const Result<RespValue> about = server.ask_ok({"INFO"});
+// A node of a Holdfast cluster can be compared only if it is the primary of all shards.
+Status check_has_all_slots(RespClient& server) {
+  const Result<RespValue> about = server.ask_ok({"INFO", "server"});
   if (!about.ok()) return about.status();
-  if (info_field(about.value().text, "cluster_enabled") != "1") return owners;
-  const Result<RespValue> ranges = server.ask_ok({"CLUSTER", "SLOTS"});
-  if (!ranges.ok()) {
-    // A gateway redirects nothing, so its user needs no right to list the slots.
-    const bool is_gateway = info_field(about.value().text, "holdfast_role") == "gateway";
-    if (is_gateway && ranges.status().message().find("NOPERM") != std::string::npos) return owners;
-    return ranges.status();
-  }
-  int64_t covered = 0;
-  for (const RespValue& range : ranges.value().elements) {
-    if (range.elements.size() < 2) continue;
-    const int64_t first = range.elements[0].number, last = range.elements[1].number;
-    if (first < 0 || first > last || last >= int64_t{kSlotCount}) continue;
-    covered += last - first + 1;
-    uint64_t key = 0;
-    while (slot_of(std::to_string(key)) != first) ++key;
-    const Result<RespValue> answer = server.ask({"TYPE", std::to_string(key)});
-    if (!answer.ok()) return answer.status();
-    const std::string& text = answer.value().text;
-    if (!answer.value().error()) continue;
-    const std::optional<Redirect> moved = parse_redirect(text);
-    if (!moved || moved->asks) return Status::unavailable("TYPE: " + text);
-    if (!info_field(about.value().text, "holdfast_version").empty()) {
-      return Status::unavailable(
-          "a node has only a part of the keys; to compare a cluster, give the port of a gateway");
-    }
-    std::fill(owners.begin() + first, owners.begin() + last + 1, moved->address.to_string());
-  }
-  if (covered == int64_t{kSlotCount}) return owners;
+  const std::string_view role = info_field(about.value().text, "holdfast_role");
+  if (role.empty() || role == "standalone" || role == "gateway") return {};
+  const auto primaries = ShardFinder(server.address(), server.credentials()).primaries();
+  if (!primaries.ok()) return primaries.status();
+  if (primaries.value().size() == 1 && server.ask_ok({"TYPE", "any"}).ok()) return {};
   return Status::unavailable(
-      fmt::format("the cluster serves only {} of {} slots: compare again when it serves all",
-                  covered, kSlotCount));
+      "a node has only a part of the keys; to compare a cluster, give the port of a gateway");
 }
 
 class Comparison {
  public:
-  explicit Comparison(RespClient& here) : here_(here) {}
+  Comparison(RespClient& here, const Address& other, const Credentials& credentials)
+      : here_(here), other_(other, credentials, {}) {}
 
-  Status run(const ServerChoice& other) {
-    Status status = check_here();
-    if (status.ok()) status = connect(other);
+  Status run() {
+    Status status = connect();
     if (!status.ok()) return status;
     const Result<std::set<int>> databases = find_databases();
     if (!databases.ok()) return databases.status();
@@ -119,53 +89,26 @@ class Comparison {
 
   // The other server, or one primary of its cluster.
   struct Source {
-    Source(std::unique_ptr<RespClient> connected, RespClient& here)
-        : client(std::move(connected)), both(*client, here), itself(*client, *client) {}
+    Source(RespClient& there, RespClient& here) : both(there, here), itself(there, there) {}
 
-    std::unique_ptr<RespClient> client;
     ValueComparison both, itself;
   };
   using Differences = std::vector<ValueComparison::Difference>;
 
-  Status check_here() {
-    const auto owners = find_redirections(here_);
-    if (!owners.ok()) return owners.status();
-    if (std::ranges::all_of(owners.value(), &std::string::empty)) return {};
-    return Status::invalid("a Redis Cluster can only be the other server: give it as HOST:PORT");
-  }
-
-  Status connect(const ServerChoice& other) {
-    const auto given = connect_to(other);
-    if (!given.ok()) return given.status();
-    const auto owners = find_redirections(*given.value());
-    if (!owners.ok()) return owners.status();
-    for (const std::string& owner : owners.value()) {
-      if (!sources_.contains(owner)) {
-        if (const Status added = add_source(owner, other); !added.ok()) return added;
-      }
-      by_slot_.push_back(&sources_.at(owner));
+  Status connect() {
+    other_.stay_at_given_holdfast();
+    Status status = check_has_all_slots(here_);
+    if (status.ok()) status = other_.connect();
+    for (SourceNodes::Node* node : other_.primaries()) {
+      Source& source = sources_.try_emplace(node, node->client, here_).first->second;
+      if (status.ok()) status = check_has_all_slots(node->client);
+      if (status.ok()) status = source.both.begin();
+      if (status.ok()) status = source.itself.begin();
+      servers_.push_back(&node->client);
     }
     servers_.push_back(&here_);
-    for (RespClient* server : servers_) server->expect_replies_of(kLargestElement);
-    return {};
-  }
-
-  // Redis writes an IPv6 address without brackets, and no host if it is the one that was asked.
-  Status add_source(const std::string& owner, ServerChoice at) {
-    if (!owner.empty()) {
-      const size_t colon = owner.rfind(':');
-      if (colon == owner.npos || parse_number(owner.substr(colon + 1), &at.port) != std::errc()) {
-        return Status::unavailable("the cluster redirects to " + owner +
-                                   ", which is not HOST:PORT");
-      }
-      if (colon > 0) at.host = owner.substr(0, colon);
-    }
-    auto client = connect_to(at);
-    if (!client.ok()) return client.status();
-    Source& source = sources_.try_emplace(owner, std::move(client.value()), here_).first->second;
-    servers_.push_back(source.client.get());
-    const Status begun = source.both.begin();
-    return begun.ok() ? source.itself.begin() : begun;
+    here_.expect_replies_of(kLargestElement);
+    return status;
   }
 
   Result<Differences> find(ValueComparison Source::* comparison,
@@ -174,7 +117,7 @@ class Comparison {
     for (auto& [owner, source] : sources_) {
       std::vector<std::string> its_keys;
       for (const std::string& key : keys) {
-        if (by_slot_[slot_of(key)] == &source) its_keys.push_back(key);
+        if (&other_.owner_of(key) == owner) its_keys.push_back(key);
       }
       const Result<Differences> found = (source.*comparison).find(its_keys, values);
       if (!found.ok()) return found.status();
@@ -225,7 +168,7 @@ class Comparison {
     doubts_.erase(again.begin(), again.end());
     Differences last;
     for (int looks = 0; looks < kMostLooks && !doubts_.empty(); ++looks) {
-      ::poll(nullptr, 0, kSettleMs);
+      pause_ms(kSettleMs);
       auto found = find(&Source::both, std::exchange(doubts_, {}));
       if (!found.ok()) return found.status();
       last = std::move(found.value());
@@ -245,8 +188,8 @@ class Comparison {
   }
 
   RespClient& here_;
-  std::map<std::string, Source> sources_;  // by the names of find_redirections()
-  std::vector<const Source*> by_slot_;
+  SourceNodes other_;
+  std::map<const SourceNodes::Node*, Source> sources_;
   std::vector<RespClient*> servers_;  // the sources, and then this server
   ProgressLine progress_;
   int db_ = 0;
@@ -269,6 +212,21 @@ Result<Address> address_of_other(const CompareCommand& command, RespClient& here
   return Address::tcp(std::string(host), port);
 }
 
+Status check_no_redis_cluster(RespClient& here) {
+  const Result<RespValue> about = here.ask({"INFO"});
+  if (!about.ok()) return about.status();
+  if (info_field(about.value().text, "cluster_enabled") != "1" ||
+      !info_field(about.value().text, "holdfast_version").empty()) {
+    return {};
+  }
+  SourceNodes nodes(here.address(), here.credentials(), {});
+  const Status found = nodes.connect();
+  if (!found.ok() || (nodes.primaries().size() == 1 && here.ask_ok({"TYPE", "any"}).ok()))
+    return found;
+  return Status::invalid("a Redis Cluster can only be the other server: give it as HOST:PORT");
+}
+
+// The error kInvalid means a mistake on the command line.
 Result<bool> compare(const CompareCommand& command) {
   const Result<Credentials> credentials = command.server.credentials();
   if (!credentials.ok()) return credentials.status();
@@ -281,11 +239,13 @@ Result<bool> compare(const CompareCommand& command) {
   if (!other.ok()) return other.status();
   ServerChoice source = command.source;
   source.host = other.value().host;
-  source.port = other.value().port;
-  Comparison comparison(*here.value());
-  const Status done = comparison.run(source);
+  const Result<Credentials> there = source.credentials();
+  const Status usable = there.ok() ? check_no_redis_cluster(*here.value()) : there.status();
+  if (!usable.ok()) return usable;
+  Comparison comparison(*here.value(), other.value(), there.value());
+  const Status done = comparison.run();
   ProgressLine::clear();
-  if (!done.ok()) return done;
+  if (!done.ok()) return Status::unavailable(done.message());
   comparison.print();
   return comparison.equal();
 }

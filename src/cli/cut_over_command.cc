@@ -5,8 +5,6 @@
 // nothing is lost. If Sentinels watch the Redis, they are the ones that promote the server. They
 // may promote the Redis again only once it replicates the server.
 
-#include <poll.h>
-
 #include <csignal>
 #include <cstdio>
 #include <memory>
@@ -22,14 +20,15 @@
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kWritesPauseMs = 10'000;  // then the Redis takes writes again by itself
-constexpr int kPollOffsetMs = 2;
-constexpr int64_t kMostNs = 5 * kNsPerSecond;  // until it is given up, well before that
+// The deadline comes well before the end of that pause.
+constexpr Wait::Terms kCatchUpWait{.seconds = 5, .min_pause_ms = 2, .max_pause_ms = 2};
 constexpr int kAnswersS = 1, kCommitS = 4;
 constexpr const char* kNoSuchKey = "holdfast:cut-over:no-such-key";
 
@@ -304,7 +303,6 @@ class CutOver {
   // That was written there up to now. Who follows a replica is sent all, but what others write to
   // its master comes later.
   Status wait_for_all() {
-    const int64_t since_ns = clock_.mono_ns();
     const Result<std::string> told = info(theirs_, "replication");
     if (!told.ok()) return Status::unavailable(where_ + ": " + told.status().message());
     const std::string& state = told.value();
@@ -319,13 +317,12 @@ class CutOver {
     if (parse_number(info_field(state, "master_repl_offset"), &wanted) != std::errc()) {
       return Status::unavailable(where_ + " does not report its offset in INFO replication");
     }
-    while (clock_.mono_ns() - since_ns < kMostNs) {
+    return Wait("the last writes", kCatchUpWait).until([&] {
       const Result<std::string> ours = info(ours_, "replication");
-      if (!ours.ok()) return ours.status();
-      if (number(ours.value(), "slave_repl_offset") >= wanted) return {};
-      ::poll(nullptr, 0, kPollOffsetMs);
-    }
-    return Status::unavailable("this server is too far behind " + where_ + ": try again later");
+      if (!ours.ok()) return Status::invalid(ours.status().message());  // Writers may be waiting.
+      if (number(ours.value(), "slave_repl_offset") >= wanted) return Status();
+      return Status::unavailable("this server is too far behind " + where_);
+    });
   }
 
   // The Redis refuses writes before this server takes any: whatever fails in between, there are
@@ -414,22 +411,31 @@ class CutOver {
 
   // A copy may take any time, so only the time without one counts, and a signal may end the wait.
   Status wait_for_link() {
-    constexpr int kPollMs = 20, kMostIdlePolls = 500, kFlushS = 60;
+    constexpr int kFlushS = 60;
+    constexpr int kCopies = 3;  // A copy that fails again and again is no progress.
     for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, SIG_DFL);
     say("waiting until {} has copied the data", where_);
     if (barred_.ok()) say("if you interrupt this, run {} there when its link is up", undo_all());
     std::fflush(stdout);
     theirs_.wait_up_to(kFlushS);
-    for (int idle = 0; idle < kMostIdlePolls; ::poll(nullptr, 0, kPollMs)) {
+    Wait wait(where_ + " to replicate this server", {.seconds = 10, .max_pause_ms = 100});
+    int copies = 0;
+    bool was_copying = false;
+    return wait.until([&] {
       const Result<std::string> state = info(theirs_, "replication");
       if (!state.ok()) return state.status();
-      if (info_field(state.value(), "master_link_status") == "up") return {};
-      if (number(state.value(), "master_sync_in_progress") == 0) ++idle;
-    }
-    return Status::unavailable(
-        "its link stays down, and its log says why. Check its masterauth, masteruser and "
-        "tls-replication, and that it reaches " +
-        sentinels_.successor().to_string());
+      if (info_field(state.value(), "master_link_status") == "up") return Status();
+      const bool is_copying = number(state.value(), "master_sync_in_progress") != 0;
+      if (!std::exchange(was_copying, is_copying) && is_copying) ++copies;
+      if (is_copying && copies <= kCopies) {
+        wait.extend();
+        return Status::unavailable("its copy is under way");
+      }
+      return Status::unavailable(
+          "its link stays down, and its log says why. Check its masterauth, masteruser and "
+          "tls-replication, and that it reaches " +
+          sentinels_.successor().to_string());
+    });
   }
 
   Status not_replicating(const Status& why) const {

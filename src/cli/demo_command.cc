@@ -1,20 +1,20 @@
 // See demo_command.h.
 #include "cli/demo_command.h"
 
-#include <poll.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdio>
 #include <deque>
 #include <memory>
 #include <vector>
 
 #include "base/net/reserved_ports.h"
 #include "cli/demo_screen.h"
+#include "cli/status/cluster_survey.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 #include "node/child_server.h"
-#include "node/dashboard/cluster_status.h"
 #include "node/temporary_directory.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/resp_client.h"
@@ -26,6 +26,7 @@ constexpr uint32_t kDemoNodes = 3, kDemoCoordinator = 10, kDemoGateway = 20;
 constexpr size_t kDemoClients = 8;
 constexpr int kDemoPollMs = 20;
 constexpr int64_t kDemoPatienceMs = 20'000;  // for any one step
+constexpr int64_t kDemoQuietMs = 5000;
 
 volatile std::sig_atomic_t demo_interrupted_by = 0;
 
@@ -43,6 +44,7 @@ class Demo {
 
  private:
   Status start_cluster();
+  Status start_server(ChildServer& server);
   Status connect_clients();
   Status kill_primary();
   Status restart_victim();
@@ -51,8 +53,9 @@ class Demo {
   Status send_writes();
   Status receive_replies();
   Status write_for(int64_t ms);
-  // Fails after a signal, or when the step that began at `since_ms` has taken too long.
-  static Status may_go_on(int64_t since_ms, const std::string& waiting_for);
+  // Fails after a signal, or when the step that began at `since_ms` has taken too long. Before
+  // that, it says once what it is waiting for.
+  Status may_go_on(int64_t since_ms, const std::string& waiting_for);
   // The coordinator's view, if it reports one shard.
   std::optional<ClusterStatus> look() const;
   bool is_healthy() const;
@@ -67,11 +70,17 @@ class Demo {
   ChildServer* victim_ = nullptr;
   uint64_t acknowledged_ = 0;  // writes are numbered from 0, and every one below this got its OK
   int64_t last_reply_ms_ = 0, longest_pause_ms_ = 0;
+  int64_t told_step_ms_ = 0;  // when the last step began that was slow
 };
 
 Status Demo::may_go_on(int64_t since_ms, const std::string& waiting_for) {
   if (demo_interrupted_by != 0) return Status::unavailable("interrupted");
-  if (demo_now_ms() - since_ms < kDemoPatienceMs) return {};
+  const int64_t waited_ms = demo_now_ms() - since_ms;
+  if (waited_ms >= kDemoQuietMs && std::exchange(told_step_ms_, since_ms) != since_ms) {
+    screen_.clear_progress();
+    std::fprintf(stderr, "waiting for %s\n", waiting_for.c_str());
+  }
+  if (waited_ms < kDemoPatienceMs) return {};
   return Status::unavailable(
       fmt::format("gave up waiting for {} after {} s", waiting_for, kDemoPatienceMs / 1000));
 }
@@ -121,21 +130,30 @@ Status Demo::start_cluster() {
       dashboard;
   add("the gateway", Mode::kGateway, kDemoGateway, gateway_port_);
 
-  const int64_t began_ms = demo_now_ms();
   for (ChildServer& server : servers_) {
-    Status status = server.start();
-    if (status.ok()) status = server.wait_until_ready();
-    if (!status.ok()) return status;
+    if (const Status started = start_server(server); !started.ok()) return started;
   }
+  const int64_t began_ms = demo_now_ms();
   while (!is_healthy()) {
     if (const Status status = may_go_on(began_ms, "the cluster"); !status.ok()) return status;
-    ::poll(nullptr, 0, kDemoPollMs);
+    pause_ms(kDemoPollMs);
   }
   screen_.step(DemoScreen::kGood, "Started 3 storage nodes, a coordinator and a gateway.");
   screen_.detail("Dashboard", fmt::format("http://127.0.0.1:{}", dashboard));
   screen_.detail("Connect", fmt::format("{} cli -p {}", program_invocation_name, gateway_port_));
   screen_.detail("Data", directory_.path() + " (removed at the end)");
   return {};
+}
+
+Status Demo::start_server(ChildServer& server) {
+  const int64_t began_ms = demo_now_ms();
+  Status status = server.start();
+  while (status.ok() && !server.is_ready(kDemoPollMs)) {
+    const std::optional<ChildServer::Exit> ended = server.exited();
+    status = ended ? Status::unavailable(server.name() + " did not start (" + ended->text() + ")")
+                   : may_go_on(began_ms, server.name());
+  }
+  return status;
 }
 
 Status Demo::connect_clients() {

@@ -217,8 +217,29 @@ void describe_init(CLI::App& app, InitCommand& out) {
       "and overwrites nothing.\n");
 }
 
+void describe_identities(CLI::App& app, Parsed& out) {
+  CLI::App* found = app.add_subcommand("found", "Let empty nodes begin a new group or cluster");
+  add_server(*found, "Host of any of the first nodes", out.found.server);
+  found->add_option("--seconds", out.found.seconds, "How long to wait for the nodes")
+      ->type_name("N")
+      ->capture_default_str()
+      ->check(CLI::PositiveNumber);
+  found->footer(
+      "First make sure that the nodes are not empty because their disks are not mounted. It "
+      "changes\n"
+      "nothing at a node that has data. Exit code 1: the node is still waiting.\n");
+  CLI::App* relabel = app.add_subcommand("relabel", "Give a cloned disk a new identity");
+  relabel->add_option("NAME", out.relabel.name, "A name for the clone, such as staging")
+      ->required()
+      ->check(is_given);
+  add_configuration(*relabel, out.relabel.of);
+  relabel->footer(
+      "Run it for each node of the clone before you start any, with the node's settings and the\n"
+      "same NAME. The clone and the original then refuse each other. It is safe to repeat.\n");
+}
+
 void describe_upgrade(CLI::App& app, UpgradeCommand& out) {
-  CLI::App* upgrade = app.add_subcommand("upgrade", "Finish an upgrade, and close the way back");
+  CLI::App* upgrade = app.add_subcommand("upgrade", "Finish an upgrade, and switch on new formats");
   upgrade->add_option("ACTION", "The only action is 'finish'")
       ->required()
       ->check(CLI::IsMember({"finish"}));
@@ -274,6 +295,7 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   describe_client(app, out.client);
   describe_cluster(app, out.cluster);
   describe_init(app, out.init);
+  describe_identities(app, out);
   CLI::App* check =
       app.add_subcommand("check", "Print the settings of a configuration, or its mistakes");
   add_configuration(*check, out.check.of);

@@ -5,7 +5,8 @@
 #include <string>
 
 #include "cli/demo_command.h"
-#include "cli/status_command.h"
+#include "cli/init/identity_commands.h"
+#include "cli/status/status_command.h"
 #include "cli/tools.h"
 #include "cli/upgrade_command.h"
 
@@ -30,6 +31,8 @@ struct Parsed {
   ClientCommand client;
   LocalClusterCommand cluster;
   InitCommand init;
+  FoundCommand found;
+  RelabelCommand relabel;
   std::string topic;  // of `help`
   bool man = false, metrics = false, commands = false;
 };

@@ -4,10 +4,33 @@
 #include <utility>
 
 #include "base/text/parse_number.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
 #include "store/key.h"
 
 namespace holdfast {
+namespace {
+
+// Counts the first keys that SCAN finds in a database, and keeps `selected` up to date. kNotFound:
+// the server has no such database, or not for this user.
+Result<uint64_t> probe_database(RespClient& server, int db, int* selected) {
+  constexpr size_t kCount = 16;
+  if (db != *selected) {
+    const Status status = select_database(server, db);
+    if (status.code() == Code::kUnavailable) return status;
+    if (!status.ok()) return Status::not_found(status.message());
+    *selected = db;
+  }
+  uint64_t found = 0;
+  const Status scanned = scan_keys(server, kCount, [&](const std::vector<std::string>& keys) {
+    found = keys.size();
+    return found == 0 ? Status() : Status(Code::kExists, {});  // This only ends the scan.
+  });
+  if (found == 0 && !scanned.ok()) return scanned;
+  return found;
+}
+
+}  // namespace
 
 std::map<int, uint64_t> keys_by_database(std::string_view info) {
   constexpr std::string_view kName = "db", kCount = "keys=";
@@ -32,32 +55,28 @@ Result<std::string> ask_whole_info(RespClient& server) {
   return Status::unavailable("not all nodes behind the gateway answer; see 'holdfast status'");
 }
 
-// A node that answers INFO still leaves out a shard that it does not serve, as while it loads or
-// lacks a majority. SCAN waits for such a shard or fails, so only SCAN shows a database to be
-// empty.
+// Only SCAN shows a database to be empty. Kvrocks and proxies do not count keys for INFO, and a
+// Holdfast leaves out a shard that it does not serve, whereas SCAN waits for that shard or fails.
 Result<std::map<int, uint64_t>> ask_databases(RespClient& server, int selected) {
+  constexpr int kMaxProbed = 256;
   const Result<std::string> info = ask_whole_info(server);
   if (!info.ok()) return info.status();
   const Result<RespValue> keyspace = server.ask_ok({"INFO", "keyspace"});
   if (!keyspace.ok()) return keyspace.status();
   std::map<int, uint64_t> found = keys_by_database(keyspace.value().text);
-  if (info_field(info.value(), "holdfast_role") != "gateway") return found;
   int current = selected;
-  for (int db = 0; db < kDbCount; ++db) {
-    if (found.contains(db)) continue;
-    if (db != current) {
-      const Result<RespValue> answer = server.ask({"SELECT", std::to_string(db)});
-      if (!answer.ok()) return answer.status();
-      if (answer.value().error()) continue;  // Some clusters and some users have only database 0.
-      current = db;
-    }
-    constexpr size_t kCount = 16;
-    const Status scanned = scan_keys(server, kCount, [&](const std::vector<std::string>& keys) {
-      if (keys.empty()) return Status();
-      found[db] = keys.size();
-      return Status(Code::kExists, {});  // This only ends the scan.
-    });
-    if (!scanned.ok() && !found.contains(db)) return scanned;
+  for (int db = 0; db < kMaxProbed; ++db) {
+    if (found.contains(db) && found[db] > 0) continue;
+    const Result<uint64_t> keys = probe_database(server, db, &current);
+    if (!keys.ok() && keys.status().code() != Code::kNotFound) return keys.status();
+    if (!keys.ok() && db >= kDbCount) break;
+    if (!keys.ok() || keys.value() == 0) continue;
+    // Kvrocks accepts any number in SELECT, and stays in its only database.
+    const Result<uint64_t> anywhere =
+        db == 0 ? uint64_t{0} : probe_database(server, INT32_MAX, &current);
+    if (anywhere.status().code() == Code::kUnavailable) return anywhere.status();
+    if (anywhere.ok() && anywhere.value() > 0) break;
+    found[db] = keys.value();
   }
   const Status restored = current == selected ? Status() : select_database(server, selected);
   if (!restored.ok()) return restored;
@@ -66,8 +85,8 @@ Result<std::map<int, uint64_t>> ask_databases(RespClient& server, int selected) 
 
 Status select_database(RespClient& server, int db) {
   const Result<RespValue> answer = server.ask({"SELECT", std::to_string(db)});
-  if (!answer.ok() || !answer.value().error()) return answer.status();
-  return Status::unavailable("database " + std::to_string(db) + ": " + answer.value().text);
+  if (!answer.ok()) return answer.status();
+  return with_context("database " + std::to_string(db), answer.value().status());
 }
 
 Status scan_keys(RespClient& server, size_t count, const TakeKeys& take, const std::string& type) {

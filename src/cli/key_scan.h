@@ -18,8 +18,9 @@ std::map<int, uint64_t> keys_by_database(std::string_view info);
 // A gateway's totals leave out the nodes that are down, so this fails for such a gateway.
 Result<std::string> ask_whole_info(RespClient& server);
 
-// The databases that have keys, with about how many. It fails if a shard behind a gateway does not
-// serve. The database `selected` is selected before and afterwards.
+// The databases that have keys, with about how many. No database is left out on the word of INFO
+// alone. It fails if a shard behind a gateway does not serve. The database `selected` is selected
+// before and afterwards.
 Result<std::map<int, uint64_t>> ask_databases(RespClient& server, int selected);
 
 Status select_database(RespClient& server, int db);

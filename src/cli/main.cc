@@ -21,7 +21,7 @@
 #include "base/reactor/reactor_scope.h"
 #include "cli/cli.h"
 #include "cli/machine_data.h"
-#include "cli/status_command.h"
+#include "cli/status/status_command.h"
 #include "node/child_server.h"
 #include "node/config/config.h"
 #include "node/first_start.h"

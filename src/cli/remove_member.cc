@@ -1,8 +1,6 @@
 // See remove_member.h.
 #include "cli/remove_member.h"
 
-#include <poll.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -10,7 +8,8 @@
 
 #include "base/net/net.h"
 #include "cli/shard_finder.h"
-#include "node/dashboard/cluster_status.h"
+#include "cli/status/cluster_survey.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 namespace {
@@ -26,7 +25,7 @@ class MemberRemoval {
     const Result<Address> primary = finder_.primary(0);
     const Status connected = primary.ok() ? client.connect(primary.value()) : primary.status();
     const Result<RespValue> answer = connected.ok() ? client.ask_ok({"SHARD", "INFO"}) : connected;
-    if (!answer.ok()) return Status::unavailable(answer.status().message());
+    if (!answer.ok()) return not_yet(answer.status());
     const RespValue& info = answer.value();
     if (info.field("role").text != "primary")
       return Status::unavailable("the group has no primary");
@@ -41,6 +40,11 @@ class MemberRemoval {
 
  private:
   std::string name() const { return "node " + std::to_string(node_); }
+
+  // While its members or its primary change, a group refuses orders with a plain ERR.
+  static Status not_yet(const Status& refusal) {
+    return refusal.code() == Code::kDenied ? refusal : Status::unavailable(refusal.message());
+  }
 
   Status remove(RespClient& primary, const RespValue& info, const RespValue& member) {
     was_member_ = true;
@@ -60,8 +64,8 @@ class MemberRemoval {
             ? primary.ask_ok({"SHARD", "HANDOVER", std::to_string(std::ranges::min(running))})
             : primary.ask_ok(
                   {"SHARD", "REMOVEMEMBER", std::to_string(node_), member.field("store").text});
-    return Status::unavailable(answer.ok() ? name() + " is still a member"
-                                           : answer.status().message());
+    return answer.ok() ? Status::unavailable(name() + " is still a member")
+                       : not_yet(answer.status());
   }
 
   const Credentials credentials_;
@@ -83,15 +87,12 @@ bool is_in_group(const ServerChoice& server) {
 }
 
 Status remove_member(const ServerChoice& server, int64_t node) {
-  constexpr int kStepMs = 100, kMostSteps = 300;
   const Result<Credentials> credentials = server.credentials();
   if (!credentials.ok()) return credentials.status();
   MemberRemoval removal(credentials.value(), server, node);
-  for (int steps = 1;; ++steps) {
-    Status status = removal.step();
-    if (status.code() != Code::kUnavailable || steps == kMostSteps) return status;
-    ::poll(nullptr, 0, kStepMs);
-  }
+  return Wait("the member to be removed", {.min_pause_ms = 100}).until([&] {
+    return removal.step();
+  });
 }
 
 }  // namespace holdfast

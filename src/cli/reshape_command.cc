@@ -1,23 +1,24 @@
 // `holdfast rebalance` and `holdfast remove`: see tools.h.
 
-#include <poll.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "cli/remove_member.h"
+#include "cli/shard_finder.h"
+#include "cli/status/cluster_survey.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
-#include "node/dashboard/cluster_status.h"
+#include "cli/wait.h"
+#include "coord/balancer.h"
+#include "resp/protocol/refusals.h"
 #include "resp/protocol/resp_client.h"
 #include "server/metrics/memory_report.h"
 
 namespace holdfast {
 namespace {
 
-constexpr int kLookAgainMs = 200;
-constexpr int kStillLooks = 150;  // that find all as before: it does not go on
+constexpr Wait::Terms kReshapeWait{.seconds = 30, .min_pause_ms = 200};
 // The coordinators hear of a write within two reports of its node.
 constexpr int kReportsMs = 2500;
 constexpr std::string_view kWaits = "no plan yet: ";
@@ -106,18 +107,17 @@ void add_uneven(const Shares& shares, std::vector<std::string>* lines) {
   }
 }
 
-// Again while another decision is on its way.
+// Repeats the order while another decision is on its way. It stays with this coordinator, because
+// an order whose answer was lost, or whose coordinator was deposed, may have taken effect.
 Status order(RespClient& leader, const std::vector<std::string>& words) {
-  constexpr int kMostTries = 50;
-  for (int tries = 1;; ++tries) {
+  Wait wait("the coordinators to take the order", kReshapeWait);
+  while (true) {
     const Result<RespValue> answer = leader.ask(words);
-    if (!answer.ok()) return answer.status();
-    if (!answer.value().error()) return {};
-    const std::string& why = answer.value().text;
-    if (tries == kMostTries || why.find("another decision") == std::string::npos) {
-      return Status::invalid(why);
+    if (!answer.ok() || !answer.value().error()) return answer.status();
+    if (!has_error_code(answer.value().text, {"ERR"})) return Status::invalid(answer.value().text);
+    if (Status over = wait.pause_after(answer.value().status()); !over.ok()) {
+      return Status::invalid(over.message());
     }
-    ::poll(nullptr, 0, kLookAgainMs);
   }
 }
 
@@ -171,6 +171,36 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
   return lines;
 }
 
+// Prints what is left to do, after waiting for it if the user has asked for that. The wait lasts
+// for as long as the work advances, whichever coordinator leads.
+ExitCode report_work(ShardFinder& finder, const ReshapeCommand& command) {
+  Wait wait(command.plan ? "a plan" : "slots and copies to move", kReshapeWait);
+  std::vector<std::string> lines, notes;
+  bool uneven = false, measured = false;
+  const Status waited = wait.until([&] {
+    const auto leader = finder.connect_to_leader();
+    uneven = false;
+    const std::vector<std::string> before =
+        std::exchange(lines, leader.ok() ? left(*leader.value(), command, &uneven)
+                                         : std::vector{leader.status().message()});
+    if (leader.ok() && command.node == 0 && !command.plan) notes = balance_notes(*leader.value());
+    if (lines.empty() || !(command.wait || (command.plan && lines[0].starts_with(kWaits)))) {
+      return Status();
+    }
+    // Measuring always ends, but takes minutes for tens of millions of keys.
+    const bool measures = lines[0].ends_with(kIsBeingMeasured);
+    if (measures && !std::exchange(measured, true)) say("measuring the shards...");
+    if (measures || lines != before) wait.extend();
+    return Status::unavailable(lines[0]);
+  });
+  for (const std::string& line : lines) say("{}", line);
+  for (const std::string& note : notes) say("note: {}", note);
+  if (waited.ok() && !lines.empty()) return ExitCode::kUnhealthy;
+  if (!waited.ok() && !uneven) return fail(ExitCode::kUnhealthy, waited.message());
+  say("{}", lines.empty() ? "done" : "the coordinators have nothing more to move");
+  return ExitCode::kOk;
+}
+
 ExitCode not_ordered(const Status& why) {
   const bool refused = why.code() == Code::kInvalid;
   return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, why.message());
@@ -185,7 +215,10 @@ ExitCode run_reshape(const ReshapeCommand& command) {
     say("done");
     return ExitCode::kOk;
   }
-  const auto leader = connect_to_leader(command.server);
+  const Result<Credentials> credentials = command.server.credentials();
+  if (!credentials.ok()) return fail(ExitCode::kUnavailable, credentials.status().message());
+  ShardFinder finder(command.server, credentials.value());
+  const auto leader = finder.connect_to_leader();
   if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
   RespClient& coordinator = *leader.value();
   if (!command.plan) {
@@ -195,30 +228,8 @@ ExitCode run_reshape(const ReshapeCommand& command) {
                                : order(coordinator, {"NODE", verb, std::to_string(command.node)});
     if (!ordered.ok()) return not_ordered(ordered);
   }
-  if (command.node == 0) ::poll(nullptr, 0, kReportsMs);
-  bool uneven = false;
-  std::vector<std::string> lines = left(coordinator, command, &uneven), before;
-  int still = 0;
-  const auto goes_on = [&] {
-    return !lines.empty() && (command.wait || (command.plan && lines[0].starts_with(kWaits)));
-  };
-  for (bool told = false; goes_on() && still < kStillLooks;) {
-    // Measuring always ends, but takes minutes for tens of millions of keys.
-    const bool measures = lines[0].ends_with("is being measured");
-    if (measures && !std::exchange(told, true)) say("measuring the shards...");
-    ::poll(nullptr, 0, kLookAgainMs);
-    before = std::exchange(lines, left(coordinator, command, &uneven));
-    still = lines == before && !measures ? still + 1 : 0;
-  }
-  for (const std::string& line : lines) say("{}", line);
-  if (command.node == 0 && !command.plan) {
-    for (const std::string& note : balance_notes(coordinator)) say("note: {}", note);
-  }
-  const bool as_even_as_can_be = uneven && still == kStillLooks;
-  if (as_even_as_can_be) say("the coordinators have nothing more to move");
-  if (lines.empty()) say("done");
-  const bool done = lines.empty() || as_even_as_can_be;
-  return done ? ExitCode::kOk : ExitCode::kUnhealthy;
+  if (command.node == 0) pause_ms(kReportsMs);
+  return report_work(finder, command);
 }
 
 }  // namespace holdfast

@@ -2,7 +2,6 @@
 #include "cli/sentinels.h"
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -10,10 +9,10 @@
 #include <sstream>
 #include <vector>
 
-#include "base/clock.h"
 #include "base/text/parse_number.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
 
 namespace holdfast {
@@ -25,18 +24,16 @@ constexpr const char* kSentinelChannel = "__sentinel__:hello";
 constexpr int kSentinelHelloS = 10;
 constexpr int kSentinelLearnsS = 30;  // A Sentinel reads each server's INFO every ten seconds.
 
-// Repeats `step` until it gives true or fails. `late` is the error when the time is up.
+// Repeats `step` until it gives true. `not_yet` is the reason while it gives false. A failure ends
+// the wait, because a connection that is lost stays lost.
 template <typename Step>
-Status repeat_for(int seconds, const std::string& late, const Step& step) {
-  constexpr int kRepeatMs = 20;
-  RealClock clock;
-  const int64_t end_ns = clock.mono_ns() + seconds * kNsPerSecond;
-  while (clock.mono_ns() < end_ns) {
+Status repeat_for(int seconds, const std::string& not_yet, const Step& step) {
+  Wait wait("the Sentinels", {.seconds = seconds, .max_pause_ms = 20});
+  return wait.until([&] {
     const Result<bool> over = step();
-    if (!over.ok() || over.value()) return over.status();
-    ::poll(nullptr, 0, kRepeatMs);
-  }
-  return Status::unavailable(late);
+    if (!over.ok()) return Status::invalid(over.status().message());
+    return over.value() ? Status() : Status::unavailable(not_yet);
+  });
 }
 
 Result<size_t> count_sentinels(RespClient& server) {
@@ -77,6 +74,10 @@ Status try_as_replica(RespClient& redis, const RespClient& ours) {
 
 }  // namespace
 
+bool is_failing_over(const RespValue& master) {
+  return master.field("flags").text.find("failover_in_progress") != std::string::npos;
+}
+
 Status Sentinels::prepare(const ServerChoice& source, RespClient& ours) {
   const auto redis = connect_to(source);
   if (!redis.ok()) return redis.status();
@@ -84,8 +85,14 @@ Status Sentinels::prepare(const ServerChoice& source, RespClient& ours) {
   if (!there.ok()) say("the source was not checked for Sentinels: {}", there.status().message());
   const size_t expected = std::max(there.ok() ? there.value() : 0, here.ok() ? here.value() : 0);
   if (expected == 0) return {};
+  const Result<RespValue> about = redis.value()->ask_ok({"INFO", "server"});
+  if (!about.ok()) return about.status();
   Status status = listen(*redis.value(), expected);
-  if (status.ok()) status = check_successor(ours);
+  if (status.ok()) {
+    status = check_successor(ours);
+    const Status is_master = check_master(info_field(about.value().text, "run_id"));
+    if (!is_master.ok()) return is_master;
+  }
   if (status.ok()) return check_way_back(source, ours);
   return Status::unavailable(
       fmt::format("Sentinels watch the source, and would undo the switch: {}.\nTo do without them, "
@@ -127,6 +134,22 @@ Status Sentinels::listen(RespClient& redis, size_t expected) {
   });
 }
 
+// A master that they have replaced takes writes for some seconds more, but lacks those of its
+// successor. A Sentinel that has only just begun to watch knows no ID yet.
+Status Sentinels::check_master(std::string_view run_id) {
+  for (const auto& [address, sentinel] : all_) {
+    const Result<RespValue> master = sentinel->ask_ok({"SENTINEL", "MASTER", name_});
+    if (!master.ok()) return with_context("the Sentinel " + address, master.status());
+    const std::string& its_id = master.value().field("runid").text;
+    if (!is_failing_over(master.value()) && (its_id.empty() || its_id == run_id)) continue;
+    return Status::unavailable(
+        fmt::format("the Sentinel {} is replacing the source, or has done so. Repeat cut-over when "
+                    "this server replicates the new master; nothing has changed",
+                    address));
+  }
+  return {};
+}
+
 Status Sentinels::check_successor(RespClient& ours) {
   if (members_of_group(ours).size() > 1) {
     return Status::unavailable("they cannot watch a group, which elects its own primary");
@@ -144,8 +167,8 @@ Status Sentinels::check_successor(RespClient& ours) {
     const Status ready =
         repeat_for(kSentinelLearnsS,
                    sentinel.first +
-                       " does not list this server as a healthy replica. Check that it reaches "
-                       "this server, and that its auth-pass is valid here",
+                       " does not list this server as a healthy replica yet. If that lasts, check "
+                       "that it reaches this server, and that its auth-pass is valid here",
                    [&] { return would_promote(*sentinel.second, run_id, priority); });
     if (!ready.ok()) return ready;
   }
@@ -212,7 +235,7 @@ Result<RespValue> Sentinels::fail_over() {
 Result<std::unique_ptr<RespClient>> Sentinels::wait_for_promotion(const ServerChoice& ours) {
   std::unique_ptr<RespClient> client;
   const Status promoted =
-      repeat_for(kSentinelLearnsS, "the Sentinels have not promoted it yet", [&]() -> Result<bool> {
+      repeat_for(kSentinelLearnsS, "they have not promoted this server yet", [&]() -> Result<bool> {
         auto connected = connect_to(ours);
         if (!connected.ok()) return false;
         client = std::move(connected.value());
@@ -225,8 +248,8 @@ Result<std::unique_ptr<RespClient>> Sentinels::wait_for_promotion(const ServerCh
 
 Status Sentinels::wait_until_all_agree() {
   for (const auto& sentinel : all_) {
-    const Status agrees =
-        repeat_for(kSentinelLearnsS, "it names another master", [&]() -> Result<bool> {
+    const Status agrees = repeat_for(
+        kSentinelLearnsS, sentinel.first + " names another master", [&]() -> Result<bool> {
           const Result<RespValue> master =
               sentinel.second->ask_ok({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_});
           if (!master.ok()) return master.status();

@@ -12,6 +12,9 @@
 
 namespace holdfast {
 
+// `master` is an entry of SENTINEL MASTERS.
+bool is_failing_over(const RespValue& master);
+
 class Sentinels {
  public:
   // Finds them, and checks that they would promote `ours` and that the source could replicate it
@@ -31,6 +34,7 @@ class Sentinels {
 
  private:
   Status listen(RespClient& redis, size_t expected);
+  Status check_master(std::string_view run_id);
   Status check_successor(RespClient& ours);
   Status check_way_back(const ServerChoice& source, const RespClient& ours) const;
   Result<bool> would_promote(RespClient& sentinel, std::string_view run_id, uint32_t priority);

@@ -22,11 +22,32 @@ struct ListedUser {
   std::set<std::string> passwords;  // "#HASH", or "nopass"
   std::string rights;
 
+  bool needs_password() const { return on && !passwords.empty() && !passwords.contains("nopass"); }
+  bool has_rights_of(const ListedUser& other) const {
+    return rights == other.rights || rights == "~* &* +@all";
+  }
   bool admits_clients_of(const ListedUser& other) const {
-    return on && std::ranges::includes(passwords, other.passwords) &&
-           (rights == other.rights || rights == "~* &* +@all");
+    return on && std::ranges::includes(passwords, other.passwords) && has_rights_of(other);
   }
 };
+
+// The command keeps the passwords that the user has here, since administrators and gateways may log
+// in with them, and it never opens a server that needs one.
+std::string command_to_admit(const std::string& name, ListedUser wanted, const ListedUser& here) {
+  if (here.needs_password()) {
+    if (wanted.passwords.contains("nopass")) {
+      return fmt::format(
+          "# The user {} needs a password only here. Give its clients a login, and use --accept.",
+          name);
+    }
+    if (here.has_rights_of(wanted)) {
+      return fmt::format("ACL SETUSER {} {}", name, fmt::join(wanted.passwords, " "));
+    }
+    wanted.passwords.insert(here.passwords.begin(), here.passwords.end());
+  }
+  return fmt::format("ACL SETUSER {} reset on {} {}", name, fmt::join(wanted.passwords, " "),
+                     wanted.rights);
+}
 
 Result<std::map<std::string, ListedUser>> list_users(RespClient& server) {
   const Result<RespValue> lines = server.ask_ok({"ACL", "LIST"});
@@ -101,8 +122,7 @@ Result<std::vector<std::string>> missing_users(RespClient& theirs, RespClient& o
   std::vector<std::string> commands;
   for (const auto& [name, user] : wanted.value()) {
     if (!user.on || found.value()[name].admits_clients_of(user)) continue;
-    commands.push_back(fmt::format("ACL SETUSER {} reset on {} {}", name,
-                                   fmt::join(user.passwords, " "), user.rights));
+    commands.push_back(command_to_admit(name, user, found.value()[name]));
   }
   return commands;
 }

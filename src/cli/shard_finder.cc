@@ -5,31 +5,25 @@
 #include <map>
 
 #include "base/text/parse_number.h"
-#include "node/dashboard/cluster_status.h"
 #include "node/info_reply.h"
 #include "options/option_lists.h"
+#include "options/option_table.h"
+#include "resp/protocol/refusals.h"
 
 namespace holdfast {
+namespace {
+
+void add_if_new(std::vector<Address>* all, const Address& one) {
+  if (std::ranges::count(*all, one.to_string(), &Address::to_string) == 0) all->push_back(one);
+}
+
+}  // namespace
 
 ShardFinder::ShardFinder(const Address& server, Credentials credentials)
-    : credentials_(std::move(credentials)), servers_{server.to_string()} {}
+    : credentials_(std::move(credentials)), servers_(server) {}
 
 Result<std::vector<ShardFinder::Found>> ShardFinder::find() {
-  const std::lock_guard lock(mutex_);
-  Status problem;
-  for (size_t i = 0; i < servers_.size(); ++i) {
-    const std::string server = servers_[i];
-    const Result<Address> address = Address::parse(server);
-    if (!address.ok()) continue;
-    Result<std::vector<Found>> found = ask(address.value());
-    if (found.ok()) {
-      std::erase(servers_, server);
-      servers_.insert(servers_.begin(), server);
-      return found;
-    }
-    if (problem.ok() || is_access_denied(found.status().message())) problem = found.status();
-  }
-  return problem;
+  return servers_.ask_any<std::vector<Found>>([this](const Address& at) { return ask(at); });
 }
 
 Result<Address> ShardFinder::primary(ShardId shard) {
@@ -43,23 +37,41 @@ Result<Address> ShardFinder::primary(ShardId shard) {
 
 Result<std::vector<Address>> ShardFinder::primaries() {
   const Result<std::vector<Found>> shards = find();
-  std::vector<Address> all;
-  if (shards.ok()) {
-    for (const Found& shard : shards.value()) {
-      const bool is_new =
-          std::ranges::count(all, shard.primary.to_string(), &Address::to_string) == 0;
-      if (is_new) all.push_back(shard.primary);
-    }
-  } else if (shards.status().message().starts_with("NOPERM")) {
-    const std::lock_guard lock(mutex_);
-    const Result<Address> server = Address::parse(servers_.front());
-    RespClient client(credentials_);
-    if (server.ok() && client.connect(server.value()).ok()) {
-      all = nodes_of_slots(client, SlotNodes::kPrimaries);
-    }
+  if (shards.status().code() == Code::kDenied) {
+    return servers_.ask_any<std::vector<Address>>([&](const Address& server) {
+      RespClient client(credentials_);
+      std::vector<Address> all;
+      if (client.connect(server).ok()) all = nodes_of_slots(client, SlotNodes::kPrimaries);
+      return all.empty() ? shards.status() : Result<std::vector<Address>>(all);
+    });
   }
-  if (all.empty()) return shards.status();
+  if (!shards.ok()) return shards.status();
+  std::vector<Address> all;
+  for (const Found& shard : shards.value()) add_if_new(&all, shard.primary);
   return all;
+}
+
+Result<std::unique_ptr<RespClient>> ShardFinder::connect_to_leader() {
+  return servers_.ask_any<std::unique_ptr<RespClient>>(
+      [this](const Address& server) { return ask_if_leader(server); });
+}
+
+Result<std::unique_ptr<RespClient>> ShardFinder::ask_if_leader(const Address& server) {
+  auto client = std::make_unique<RespClient>(credentials_);
+  const Status connected = client->connect(server);
+  const Result<RespValue> answer = connected.ok() ? client->ask({"SHARD", "BALANCE"}) : connected;
+  if (!answer.ok()) return answer.status();
+  const std::optional<Redirect> leader = parse_redirect(answer.value().text);
+  if (leader) servers_.add(leader->address);
+  const std::vector<Address> coordinators = coordinators_of(*client);
+  for (const Address& each : coordinators) servers_.add(each);
+  if (!answer.value().error()) return client;
+  if (!leader && !answer.value().text.starts_with("ERR only coordinators")) {
+    return answer.value().status();
+  }
+  if (!leader && coordinators.empty())
+    return Status::invalid("this server is not part of a cluster");
+  return Status::unavailable("no coordinator answers as the leader; see holdfast status");
 }
 
 ServerChoice ShardFinder::at_primary(ServerChoice server) {
@@ -87,7 +99,7 @@ uint64_t ShardFinder::data_bytes(const std::vector<Found>& shards) {
 }
 
 void ShardFinder::remember(const std::string& server) {
-  if (std::ranges::find(servers_, server) == servers_.end()) servers_.push_back(server);
+  if (const Result<Address> at = Address::parse(server); at.ok()) servers_.add(at.value());
 }
 
 Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) {
@@ -122,13 +134,13 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   const Result<RespValue> info = client.ask({"INFO", "replication"});
   if (!info.ok()) return info.status();
   const std::string_view text = info.value().text;
-  if (info.value().error()) return Status::unavailable(info.value().text);
+  if (info.value().error()) return info.value().status();
   // One node of a cluster must not be taken for all of it.
-  if (map.value().text.starts_with("NOPERM")) {
+  if (map.value().status().code() == Code::kDenied) {
     const Result<RespValue> mode = client.ask({"INFO", "cluster"});
     if (!mode.ok()) return mode.status();
     if (info_field(mode.value().text, "cluster_enabled") == "1") {
-      return Status::unavailable(map.value().text);
+      return map.value().status();
     }
   }
   for (const std::string& member : members_of_group(client)) remember(member);
@@ -155,16 +167,63 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   return found;
 }
 
-bool is_access_denied(std::string_view error) {
-  constexpr std::string_view kSigns[] = {"WRONGPASS ",
-                                         "NOAUTH ",
-                                         "NOPERM ",
-                                         "DENIED ",
-                                         "ERR AUTH ",
-                                         "Only TLS is taken",
-                                         "its certificate is not accepted",
-                                         "the other side refuses"};
-  return std::ranges::any_of(kSigns, [error](auto sign) { return error.find(sign) != error.npos; });
+Result<std::vector<ServedSlots>> ask_slots(RespClient& server) {
+  constexpr size_t kPrimary = 2;  // The first and the last slot stand before the nodes.
+  const Result<RespValue> answer = server.ask_ok({"CLUSTER", "SLOTS"});
+  if (!answer.ok()) return answer.status();
+  std::vector<ServedSlots> ranges;
+  for (const RespValue& range : answer.value().elements) {
+    const std::vector<RespValue>& parts = range.elements;
+    if (parts.size() <= kPrimary) continue;
+    const int64_t first = parts[0].number, last = parts[1].number;
+    if (first < 0 || first > last || last >= int64_t{kSlotCount}) continue;
+    ServedSlots served{static_cast<SlotId>(first), static_cast<SlotId>(last)};
+    for (size_t i = kPrimary; i < parts.size() && parts[i].elements.size() >= 2; ++i) {
+      // A node without a host is at the host that was asked.
+      const std::string& host = parts[i].elements[0].text;
+      served.nodes.push_back(Address::tcp(host.empty() ? server.address().host : host,
+                                          static_cast<uint16_t>(parts[i].elements[1].number)));
+    }
+    if (!served.nodes.empty()) ranges.push_back(std::move(served));
+  }
+  return ranges;
+}
+
+std::vector<Address> nodes_of_slots(RespClient& server, SlotNodes which) {
+  std::vector<Address> nodes;
+  const Result<std::vector<ServedSlots>> ranges = ask_slots(server);
+  if (!ranges.ok()) return nodes;
+  for (const ServedSlots& range : ranges.value()) {
+    const size_t count = which == SlotNodes::kAll ? range.nodes.size() : 1;
+    for (size_t i = 0; i < count; ++i) add_if_new(&nodes, range.nodes[i]);
+  }
+  return nodes;
+}
+
+// A version without the command COORDINATOR has the coordinators that are configured.
+std::vector<Address> coordinators_of(RespClient& server) {
+  std::vector<Address> addresses;
+  if (const Result<RespValue> list = server.ask_ok({"COORDINATOR", "LIST"}); list.ok()) {
+    for (const RespValue& each : list.value().elements) {
+      const Result<Address> address = Address::parse(each.field("address").text);
+      if (address.ok()) addresses.push_back(address.value());
+    }
+    return addresses;
+  }
+  for (const GroupMember& member : configured_members(server, "cluster.coordinators")) {
+    addresses.push_back(Address::tcp(member.host, member.resp_port));
+  }
+  return addresses;
+}
+
+std::vector<GroupMember> configured_members(RespClient& server, std::string_view setting) {
+  const Result<RespValue> told = server.ask({"CONFIG", "GET", std::string(setting)});
+  Options options;
+  if (!told.ok() || told.value().elements.size() != 2 ||
+      !find_option(setting)->set(options, told.value().elements[1].text).ok()) {
+    return {};
+  }
+  return setting == "cluster.members" ? options.cluster_members : options.cluster_coordinators;
 }
 
 std::vector<std::string> members_of_group(RespClient& server) {

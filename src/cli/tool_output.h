@@ -24,20 +24,32 @@ inline ExitCode fail(ExitCode code, const std::string& why) {
   return code;
 }
 
-// A line on a terminal that is written anew each second.
+// A line on a terminal that is written anew each second. A log gets a line every ten seconds.
 struct ProgressLine {
+  static bool on_terminal() { return ::isatty(STDERR_FILENO) != 0; }
   bool due() {
     const int64_t now_ns = RealClock().mono_ns();
-    if (now_ns - shown_ns < kNsPerSecond || ::isatty(STDERR_FILENO) == 0) return false;
+    if (now_ns - shown_ns < interval_ns) return false;
     shown_ns = now_ns;
     return true;
   }
   static void show(const std::string& text) {
-    if (::isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\x1b[K%s", text.c_str());
+    std::fprintf(stderr, on_terminal() ? "\r\x1b[K%s" : "%s\n", text.c_str());
   }
-  static void clear() { show(""); }
+  static void clear() {
+    if (on_terminal()) show("");
+  }
 
   int64_t shown_ns = RealClock().mono_ns();
+  int64_t interval_ns = (on_terminal() ? 1 : 10) * kNsPerSecond;
 };
+
+// Prints a line about the course of the work to standard error.
+template <typename... Args>
+void remark(fmt::format_string<Args...> format, Args&&... args) {
+  std::fflush(stdout);  // A log that takes both streams then has their lines in order.
+  ProgressLine::clear();
+  std::fprintf(stderr, "%s\n", fmt::format(format, std::forward<Args>(args)...).c_str());
+}
 
 }  // namespace holdfast

@@ -7,6 +7,8 @@
 
 #include "base/text/double_text.h"
 #include "base/text/parse_number.h"
+#include "base/text/quoted.h"
+#include "cli/wait.h"
 #include "json/parse.h"
 #include "json/value.h"
 #include "resp/protocol/append_command.h"
@@ -41,6 +43,13 @@ Members members_of(const RespValue& scanned, bool pairs) {
   const auto again = std::ranges::unique(members);
   members.erase(again.begin(), again.end());
   return members;
+}
+
+std::vector<std::string> about_fields(const char* command, const std::string& key,
+                                      const std::vector<std::string>& fields) {
+  std::vector<std::string> words = {command, key, "FIELDS", std::to_string(fields.size())};
+  words.insert(words.end(), fields.begin(), fields.end());
+  return words;
 }
 
 // Versions write the same number in several ways.
@@ -91,6 +100,19 @@ bool has_changed(const RespValue& answer) {
          answer.text.starts_with("NOGROUP");
 }
 
+bool is_lasting(const RespValue& time_left) {
+  constexpr int64_t kForEver = -1, kClockSlackMs = 1000;
+  return time_left.number == kForEver || time_left.number > kClockSlackMs;
+}
+
+const std::string& key_of_read(const std::vector<std::string>& words) {
+  return words[words[0] == "MEMORY" || words[0] == "XINFO" ? 2 : 1];
+}
+
+Status refusal_of_read(const std::vector<std::string>& words, const RespValue& answer) {
+  return with_context(words[0] + " " + quoted(key_of_read(words), kQuotedBytes), answer.status());
+}
+
 std::string next_stream_id(const std::string& id) {
   uint64_t seq = 0;
   const size_t dash = id.find('-');
@@ -136,10 +158,9 @@ Result<ValueComparison::Answers> ValueComparison::receive(RespClient& server,
     Result<RespValue> answer = server.receive_reply();
     if (!answer.ok()) return answer.status();
     if (answer.value().error() && !has_changed(answer.value())) {
-      const std::string& error = answer.value().text;
-      const bool moves = parse_redirect(error).has_value();
-      return Status::unavailable(questions[i].front() + ": " + error +
-                                 (moves ? "; compare again when no slots are moving" : ""));
+      const Status refusal = refusal_of_read(questions[i], answer.value());
+      if (!parse_redirect(answer.value().text)) return refusal;
+      return Status::stale(refusal.message() + "; compare again when no slots are moving");
     }
     received_bytes_ += bytes_of_reply(answer.value());
     answers.push_back(std::move(answer.value()));
@@ -167,7 +188,7 @@ Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
   if (!answer.ok()) return answer.status();
   if (!answer.value().error() || parse_redirect(answer.value().text)) return true;
   if (answer.value().text.starts_with("ERR unknown command")) return false;
-  return Status::unavailable(question.front() + ": " + answer.value().text);
+  return with_context(question.front(), answer.value().status());
 }
 
 Status ValueComparison::begin(std::function<Status()> between_reads) {
@@ -187,10 +208,15 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
   Result<std::vector<Reading>> readings = compare_types(keys);
   if (!readings.ok()) return readings.status();
   std::vector<Reading*> all, hashes, streams;
+  Status status;
   for (Reading& one : readings.value()) {
     if (values && !one.settled()) all.push_back(&one);
+    if (!status.ok() || !one.is_lone_hash) continue;
+    // A hash goes with its last field, but not at the same moment on both sides.
+    std::string where = std::exchange(one.differs, {});
+    status = compare_members(one);
+    if (!one.differs.empty()) one.differs = std::move(where);
   }
-  Status status;
   std::vector<Reading*> open = all;
   for (uint64_t size = kFirstPart; status.ok() && !open.empty();) {
     received_bytes_ = 0;
@@ -232,6 +258,9 @@ Result<std::vector<ValueComparison::Reading>> ValueComparison::compare_types(
     const std::string &there = a[type].text, &here = b[type].text;
     if (there != here) {
       one.differs = here == "none" ? "only there" : there == "none" ? "only here" : "type";
+      one.is_lone_hash =
+          excuses_expiry() && one.differs != "type" && (there == "hash" || here == "hash");
+      if (one.is_lone_hash) one.type = "hash";
     } else if ((left < 0) != (other < 0) || std::abs(left - other) > kTtlSlackMs) {
       one.differs = "expiry";
     }
@@ -267,6 +296,7 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
       if (a[i].elements[0].text != "0" || b[i].elements[0].text != "0") continue;
       const Members members = members_of(a[i], one.type == "hash");
       equal = members == members_of(b[i], one.type == "hash");
+      if (!equal && one.type == "hash" && excuses_expiry()) continue;  // for a closer look
       for (const auto& [field, value] : members) {
         if (equal && one.type == "hash") one.fields.push_back(field);
       }
@@ -288,44 +318,81 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
   return {};
 }
 
-// As many on both sides, and the one has all of the other.
+// Sides of the same size are equal if one has all members of the other. But HLEN also counts fields
+// that have expired, so a hash may have to be scanned on both sides.
 Status ValueComparison::compare_members(Reading& reading) {
   const bool hash = reading.type == "hash";
-  const std::string& key = reading.key;
   Answers a, b;
-  const Status asked = ask_both({{hash ? "HLEN" : "SCARD", key}}, &a, &b);
+  const Status asked = ask_both({{hash ? "HLEN" : "SCARD", reading.key}}, &a, &b);
   if (!asked.ok()) return asked;
-  bool equal = same(a[0], b[0]);
+  reading.whole = true;
+  const bool has_same_size = same(a[0], b[0]), may_expire = hash && excuses_expiry();
+  if (!has_same_size && !may_expire) {
+    reading.differs = "value";
+    return {};
+  }
+  const Result<int64_t> common = look_up_members(reading, a_, b_);
+  if (!common.ok() || !may_expire || !reading.differs.empty()) return common.status();
+  if (has_same_size && common.value() == b[0].number) return {};
+  return look_up_members(reading, b_, a_).status();
+}
+
+// Scans one side until a member differs. Returns how many the other side has too.
+Result<int64_t> ValueComparison::look_up_members(Reading& reading, RespClient& from,
+                                                 RespClient& other) {
+  const bool hash = reading.type == "hash";
+  const std::string& key = reading.key;
+  int64_t common = 0;
   std::string cursor = "0";
   do {
     const Result<Answers> part =
-        ask(a_, {{hash ? "HSCAN" : "SSCAN", key, cursor, "COUNT", std::to_string(kScanPart)}});
+        ask(from, {{hash ? "HSCAN" : "SSCAN", key, cursor, "COUNT", std::to_string(kScanPart)}});
     if (!part.ok()) return part.status();
-    if (part.value()[0].error()) break;
+    if (part.value()[0].error()) {
+      reading.differs = "type";
+      break;
+    }
     cursor = part.value()[0].elements[0].text;
     const Members members = members_of(part.value()[0], hash);
     std::vector<Words> questions;
-    reading.fields.clear();
     for (const auto& [member, value] : members) {
       questions.push_back({hash ? "HGET" : "SISMEMBER", key, member});
-      if (hash) reading.fields.push_back(member);
     }
-    const Result<Answers> there = ask(b_, questions);
+    const Result<Answers> there = ask(other, questions);
     if (!there.ok()) return there.status();
+    Words equal, unequal;
     for (size_t i = 0; i < members.size(); ++i) {
       const RespValue& found = there.value()[i];
-      equal =
-          equal && (hash ? found.type == '$' && found.number >= 0 && found.text == members[i].second
-                         : found.number == 1);
+      const bool is_equal =
+          hash ? found.type == '$' && found.number >= 0 && found.text == members[i].second
+               : found.number == 1;
+      (is_equal ? equal : unequal).push_back(members[i].first);
     }
-    if (equal && !reading.fields.empty()) {  // a part of a scan may have none
-      if (const Status timed = compare_field_times({&reading}); !timed.ok()) return timed;
-      equal = reading.differs.empty();
+    common += std::ssize(equal);
+    Status status = note_unequal(reading, unequal, "value");
+    if (status.ok() && hash && reading.differs.empty() && !equal.empty()) {
+      reading.fields = std::move(equal);
+      status = compare_field_times({&reading});
+      reading.fields.clear();
     }
-  } while (equal && cursor != "0");
-  reading.fields.clear();
-  reading.whole = true;
-  if (!equal && reading.differs.empty()) reading.differs = "value";
+    if (!status.ok()) return status;
+  } while (reading.differs.empty() && cursor != "0");
+  return common;
+}
+
+// These members make the key differ, unless they are fields that last on neither side.
+Status ValueComparison::note_unequal(Reading& reading, const Words& members, const char* what) {
+  if (members.empty()) return {};
+  if (reading.type == "hash" && excuses_expiry()) {
+    Answers a, b;
+    const Status asked = ask_both({about_fields("HPTTL", reading.key, members)}, &a, &b);
+    if (!asked.ok()) return asked;
+    const auto lasts = [](const RespValue& times) {
+      return times.error() || std::ranges::any_of(times.elements, is_lasting);
+    };
+    if (!lasts(a[0]) && !lasts(b[0])) return {};
+  }
+  reading.differs = what;
   return {};
 }
 
@@ -333,20 +400,27 @@ Status ValueComparison::compare_field_times(const std::vector<Reading*>& hashes)
   if (!a_fields_ && !b_fields_) return {};
   std::vector<Words> questions;
   for (const Reading* one : hashes) {
-    questions.push_back({"HPEXPIRETIME", one->key, "FIELDS", std::to_string(one->fields.size())});
-    questions.back().insert(questions.back().end(), one->fields.begin(), one->fields.end());
+    questions.push_back(about_fields("HPEXPIRETIME", one->key, one->fields));
   }
   const auto times = [&](RespClient& server, bool known) -> Result<Answers> {
     return known ? ask(server, questions) : Answers(questions.size());
   };
   const Result<Answers> a = times(a_, a_fields_), b = times(b_, b_fields_);
   if (!a.ok() || !b.ok()) return a.ok() ? b.status() : a.status();
-  const auto never = [](const RespValue& time) { return time.number < 0; };
+  const auto time_of = [](const RespValue& all, size_t field) {
+    constexpr int64_t kNever = -1;
+    return field < all.elements.size() ? std::max(all.elements[field].number, kNever) : kNever;
+  };
   for (size_t i = 0; i < hashes.size(); ++i) {
-    const std::vector<RespValue>&x = a.value()[i].elements, &y = b.value()[i].elements;
-    const bool equal = (std::ranges::all_of(x, never) && std::ranges::all_of(y, never)) ||
-                       std::ranges::equal(x, y, same);
-    if (!equal) hashes[i]->differs = "expiry of fields";
+    Reading& hash = *hashes[i];
+    Words unequal;
+    for (size_t field = 0; field < hash.fields.size(); ++field) {
+      if (time_of(a.value()[i], field) == time_of(b.value()[i], field)) continue;
+      unequal.push_back(hash.fields[field]);
+    }
+    if (const Status noted = note_unequal(hash, unequal, "expiry of fields"); !noted.ok()) {
+      return noted;
+    }
   }
   return {};
 }
@@ -392,7 +466,8 @@ Status ValueComparison::compare_pending(Reading& stream, const std::string& grou
     for (RespValue* list : {&a[0], &b[0]}) {
       for (RespValue& entry : list->elements) {
         RespValue& owner = entry.elements[1];  // After XNACK, Redis gives an empty name.
-        if (owner.text.empty() || owner.text == kStreamNobody) owner = {};
+        if (owner.text.empty() || owner.text == kStreamNobody || owner.text == kStreamNobodyOf02)
+          owner = {};
         entry.elements[2] = {};  // how long it is idle
       }
     }

@@ -1,7 +1,8 @@
 // ValueComparison: which of some keys differ between two servers, whatever versions of Redis,
 // Valkey or Holdfast they are: by what clients read, not by how it is kept.
 //
-// Values are read in parts, so that no more than one part of each is in memory.
+// Values are read in parts, so that no more than one part of each is in memory. Fields of a hash
+// that have expired on both sides, or are about to, make no difference.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,12 @@ inline constexpr uint64_t kBytesOfElement = 64;
 
 // Whether the answer is about a value that has changed its type, or has gone, since it was seen.
 bool has_changed(const RespValue& answer);
+// Takes an answer to PTTL or HPTTL. What does not last can differ without any write, because two
+// servers are neither read at the same moment nor have the same clock.
+bool is_lasting(const RespValue& time_left);
+const std::string& key_of_read(const std::vector<std::string>& words);
+// Makes an error that names the command and its key out of an error reply.
+Status refusal_of_read(const std::vector<std::string>& words, const RespValue& answer);
 // The stream ID that follows "MS-SEQ".
 std::string next_stream_id(const std::string& id);
 uint64_t bytes_of_reply(const RespValue& reply);
@@ -40,7 +47,8 @@ class ValueComparison {
     std::string what;  // "value", "only there"
   };
   // Of keys in the databases that both have selected: so few that their names fit into a socket's
-  // buffers. Without `values` only whether they are there, their types and expiry.
+  // buffers. Without `values` only whether they are there, their types and expiry. The error
+  // kStale means that a key has moved to another node.
   Result<std::vector<Difference>> find(const std::vector<std::string>& keys, bool values = true);
 
  private:
@@ -49,11 +57,12 @@ class ValueComparison {
   // What is known of one key.
   struct Reading {
     std::string key, type;
-    uint64_t at = 0;       // as many elements or bytes are the same
-    std::string id = "-";  // of a stream: where to go on
-    bool whole = false;    // all of it is the same
-    std::string differs;   // what; empty: nothing so far
-    Words fields;          // of a hash: those that were compared last
+    uint64_t at = 0;            // as many elements or bytes are the same
+    std::string id = "-";       // of a stream: where to go on
+    bool whole = false;         // all of it is the same
+    std::string differs;        // what; empty: nothing so far
+    bool is_lone_hash = false;  // The other side lacks the key.
+    Words fields;               // of a hash: those that were compared last
 
     bool settled() const { return whole || !differs.empty(); }
   };
@@ -66,6 +75,10 @@ class ValueComparison {
   Result<std::vector<Reading>> compare_types(const std::vector<std::string>& keys);
   Status compare_parts(const std::vector<Reading*>& readings, uint64_t size);
   Status compare_members(Reading& reading);
+  Result<int64_t> look_up_members(Reading& reading, RespClient& from, RespClient& other);
+  Status note_unequal(Reading& reading, const Words& members, const char* what);
+  // If both sides are one server, then an expiry is a change like any other.
+  bool excuses_expiry() const { return a_fields_ && b_fields_ && &a_ != &b_; }
   Status compare_field_times(const std::vector<Reading*>& hashes);
   Status compare_groups(const std::vector<Reading*>& streams);
   Status compare_pending(Reading& stream, const std::string& group);

@@ -10,6 +10,7 @@
 #include "cli/import/changes.h"
 #include "cli/import/definitions.h"
 #include "cli/import/first_writes.h"
+#include "cli/import/source_nodes.h"
 #include "cli/key_scan.h"
 #include "cli/server_url.h"
 #include "resp/protocol/parser.h"
@@ -41,9 +42,16 @@ void read_changes(std::string_view input) {
   int db = 0;
   for (size_t at = 0; parser.parse(input, &at, &words, {}) == RequestParser::Outcome::kCommand;) {
     const Change change = Change::of_command(words, &db);
-    if (change.replayable && change.keys.size() > 1) std::abort();
-    for (const DbKey& key : change.keys) backlog.add(key, words, 0);
-    for (const DbKey& key : Change::of_event(words).keys) backlog.replaced(key, true);
+    const std::vector<Backlog::Step> steps = Change::steps_of(words, at);
+    if (!steps.empty() && change.keys.size() > steps.size()) std::abort();
+    for (size_t i = 0; i < change.keys.size(); ++i) {
+      i < steps.size() ? backlog.add(change.keys[i], steps[i], at, 0)
+                       : backlog.add(change.keys[i], 0);
+    }
+    for (const DbKey& key : Change::of_event(words).keys) {
+      backlog.forget(key);
+      backlog.copied(key, {.first = at + 40, .last = at + 80});
+    }
     words.clear();
   }
   backlog.take(SIZE_MAX, 0);
@@ -66,6 +74,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto url = holdfast::ServerUrl::parse(input);
   if (url.ok() && (url.value().address.host.empty() || url.value().address.port == 0)) std::abort();
   holdfast::keys_by_database(input);
+  holdfast::writers_in_client_list(input);
   holdfast::read_changes(input);
   holdfast::read_first_writes(input);
   holdfast::index_arguments(holdfast::reply_of(&input, 0));

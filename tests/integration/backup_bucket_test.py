@@ -93,6 +93,27 @@ def test_every_command_takes_a_bucket_as_people_write_it():
                                        status=65), "")
 
 
+class StockServer(Server):
+    def command(self):
+        return [self.binary, "--set", f"data.dir={self.directory / 'data'}"]
+
+
+@beside_a_store
+def test_every_command_works_with_default_settings():
+    with Store(), StockServer() as server, server.client() as c:
+        for place in PLACE, server.directory / "plain":
+            c("SET", "k", "single")
+            holdfast("backup", place)
+            with Following(place, server.port, "--prune", "7d") as following:
+                c("SET", "k", "continuous")
+                wait_until_backed_up(place, c)
+                print(following.end())
+            holdfast("export", place, server.directory / "all.rdb")
+            c("SET", "k", "later")
+            holdfast("restore", place, "--exact")
+            check_equal(c("GET", "k"), b"continuous")
+
+
 @beside_a_store
 def test_an_outage_of_the_store_shows_and_loses_nothing():
     http, = free_ports(1)
@@ -109,7 +130,8 @@ def test_an_outage_of_the_store_shows_and_loses_nothing():
         wait_until_backed_up(PLACE, c)
         store.kill()
         told = following.end()
-        check(following.process.returncode == 69 and f"waiting: {PLACE}" in told, told)
+        check(following.process.returncode == 69 and f"to resume: {PLACE}" in told, told)
+        check("to resume is over" in told, told)
         check("full copy" not in told, told)
         store.start()
         check_equal([restored(PLACE, "k", "--to", during), restored(PLACE, "k")],

@@ -2,6 +2,7 @@
 clocks of a cluster say."""
 import os
 import pathlib
+import socketserver
 import subprocess
 import tempfile
 import threading
@@ -117,17 +118,49 @@ def test_a_replica_is_not_taken_for_its_source():
             following.end()
 
 
-def test_it_finds_the_next_primary_of_a_group():
+def test_it_starts_while_the_first_host_is_down_and_logs_its_course():
     with Group() as group, tempfile.TemporaryDirectory() as directory:
-        first = group.primary()
-        following = Following(directory, group.ports[first])
-        try:
-            wait_for("a whole copy", lambda: newest_ms(directory) > 0)
-            group.kill(first)
+        group.primary()
+        group.kill(1)
+        hosts = f"127.0.0.1,127.0.0.1:{group.ports[2]}"
+        with Following(directory, group.ports[1], "--host", hosts) as following:
+            following.read_until("starting a continuous backup")
+            following.read_until("recording the writes of shard 0 at 127.0.0.1:")
+            group.kill(group.primary())
+            following.read_until("waiting for the backup to resume: ")
+            group.start(1)
+            following.read_until("to resume is over")
             with group.client(group.primary()) as c:
                 goes_on(following, directory, c)
-        finally:
-            following.end()
+
+
+def test_a_number_without_a_unit_is_warned_of():
+    with Server() as server:
+        backup = ["backup", "--host", "127.0.0.1", server.directory / "b", "--port", server.port]
+        told = holdfast(*backup, "--prune", 30, "--renew", 24, "--rate", 64000)
+        for words in ("--prune has no unit, so it means 30 seconds", "24 seconds", "64000 bytes",
+                      "--prune will delete what is needed only to restore moments before 20"):
+            check(words in told, told)
+        told = holdfast(*backup, "--prune", "30s", "--renew", "24h", "--rate", 0)
+        check("warning" not in told, told)
+    told = holdfast("import", "dump.rdb", "--rate", 64000, status=64)
+    check("64000 bytes" in told, told)
+
+
+class Refuser(socketserver.BaseRequestHandler):
+    def handle(self):
+        while self.request.recv(1 << 16):
+            self.request.sendall(b"-ERR not today\r\n")
+
+
+def test_a_refusal_of_the_target_is_no_mistake_on_the_command_line():
+    with Server() as server, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Refuser) as target:
+        place = server.directory / "b"
+        holdfast("backup", place, "--port", server.port)
+        threading.Thread(target=target.serve_forever, daemon=True).start()
+        told = holdfast("restore", place, "--port", target.server_address[1], status=69)
+        target.shutdown()
+        check("not today" in told, told)
 
 
 def test_a_single_backup_waits_while_the_map_names_a_dead_primary():
@@ -139,7 +172,7 @@ def test_a_single_backup_waits_while_the_map_names_a_dead_primary():
         with subprocess.Popen([BINARY, "backup", place, "--port", str(cluster.ports["c1"])],
                               stderr=subprocess.PIPE, text=True) as backup:
             told = backup.stderr.readline()
-            check(told.startswith("waiting: there is no primary at"), told)
+            check(told.startswith("waiting for the server: there is no primary at"), told)
             cluster.servers["s1"].start()
             told = backup.communicate()[1]
         check_equal(backup.returncode, 0, told)

@@ -14,22 +14,14 @@ from fixtures.certificates import authority
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, main, wait_for
-from fixtures.importing import (EVENTS, FOLLOWS, LIBRARY, MANAGED, QUICK_SYNC, Import, Nodes,
-                                catches_up, contents, differences, forwarding, imported,
-                                moving_slot, redis_cluster, small_value, terse_proxy, url_of,
-                                writing)
+from fixtures.importing import (EVENTS, FOLLOWS, KEYS, LIBRARY, MANAGED, QUICK_SYNC, Import, Nodes,
+                                calls, catches_up, contents, differences, fill, forwarding,
+                                imported, moving_slot, redis_cluster, small_value, terse_proxy,
+                                url_of, writing)
 from fixtures.partners import PARTNERS
 from fixtures.reference import Redis
 
-KEYS = 700
 WAYS = pytest.mark.parametrize("way", [QUICK_SYNC, MANAGED + EVENTS], ids=["replica", "managed"])
-
-
-def fill(*ports):
-    with contextlib.closing(Nodes(ports)) as nodes:
-        for number in range(KEYS):
-            nodes(*small_value(number))
-        nodes("RPUSH", "large", *(os.urandom(1000) for _ in range(2000)))
 
 
 @pytest.mark.parametrize("flags", [(), ("--scan",)], ids=["replica", "scan"])
@@ -107,11 +99,6 @@ def test_writes_flushes_gaps_and_a_kill(way):
             check(f"{len(before)} keys are equal" in tool.finish(), tool.said)
         check_equal((contents(server.port), contents(redis.port)), (before, before))
         check_equal(ours("FUNCTION", "LIST"), [])
-
-
-def calls(c, command):
-    found = re.search(rb"cmdstat_%b:calls=(\d+)" % command.encode(), c("INFO", "commandstats"))
-    return int(found[1]) if found else 0
 
 
 @WAYS
@@ -631,8 +618,8 @@ def test_a_source_that_lists_no_databases_is_not_empty():
     with Redis(*MANAGED) as redis, Server() as server, redis.client() as c, \
             terse_proxy(redis.port) as port:
         c("SET", "k", 1)
-        check("as in /0" in imported(f"redis://127.0.0.1:{port}", server.port, code=69), "advice")
-        imported(f"redis://127.0.0.1:{port}/0", server.port, "--exact")
+        c.pipeline([("SELECT", 5), ("SET", "k", 5)])
+        imported(f"redis://127.0.0.1:{port}", server.port)
         check_equal(differences(server.port, redis.port), [])
 
 
@@ -659,7 +646,7 @@ def test_a_slot_that_is_stuck_on_its_way_to_a_new_node():
         with contextlib.ExitStack() as stack:
             with moving_slot("a", nodes[2], nodes[3], nodes[:2]):
                 tool = stack.enter_context(Import(url_of(nodes[0]), server.port))
-                tool.says("no slot is moving")
+                tool.says("a slot is moving")
             tool.ends()
         check_equal(list(contents(server.port)), [(0, b"a")])
 

@@ -9,6 +9,8 @@
 #include <set>
 
 #include "cli/backup/part_sink.h"
+#include "cli/tool_output.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 namespace {
@@ -65,7 +67,15 @@ Status ArchiveReader::visit(std::string_view folder, std::span<const ObjectName>
   std::vector<std::string> names;
   for (const ObjectName& object : objects) names.push_back(object.in(folder));
   Status problem;
-  const Status read = store_.read(names, [&](size_t i, std::optional<std::string_view> bytes) {
+  Wait wait("the store", {.seconds = kStorePatienceS});
+  ProgressLine progress;
+  size_t done = 0;
+  const auto take_next = [&](size_t, std::optional<std::string_view> bytes) {
+    const size_t i = done++;
+    HF_ASSERT(i < names.size());
+    (void)wait.note({});
+    if (progress.due())
+      ProgressLine::show(fmt::format("read {} of {} {}", done, names.size(), folder));
     const Result<Records> records =
         bytes ? open_object(names[i], *bytes) : Status::not_found("is missing");
     if (records.ok()) return take(objects[i], records.value());
@@ -73,12 +83,24 @@ Status ArchiveReader::visit(std::string_view folder, std::span<const ObjectName>
     problem = Status(why.code() == Code::kNotFound ? Code::kStale : why.code(),
                      fmt::format("{}/{} {}", place_, names[i], why.message()));
     return false;
-  });
+  };
+  const auto read_rest = [&] { return store_.read(std::span(names).subspan(done), take_next); };
+  // A batch may be at work for minutes before one of its objects fails. That is no waiting.
+  Status read = read_rest();
+  while (!read.ok() && retries_ == Retries::kHere) {
+    if (read = wait.pause_after(read); !read.ok()) break;
+    read = read_rest();
+  }
+  ProgressLine::clear();
   return read.ok() ? problem : read;
 }
 
 Status ArchiveReader::open() {
-  const Result<std::vector<std::string>> names = store_.list("");
+  constexpr int kFirstAnswerS = 10;  // The address may be mistyped, and no work is lost yet.
+  const auto list = [this] { return store_.list(""); };
+  const Result<std::vector<std::string>> names =
+      retries_ == Retries::kHere ? Wait("the store", {.seconds = kFirstAnswerS}).until(list)
+                                 : list();
   if (!names.ok()) return names.status();
   manifests_ = objects_in(kManifests, names.value());
   packs_ = objects_in(kPacks, names.value());

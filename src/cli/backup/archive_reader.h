@@ -20,8 +20,11 @@ bool is_archive(Disk& disk, const std::string& place);
 
 class ArchiveReader {
  public:
-  // The store outlives the reader. `place` is its name for people.
-  ArchiveReader(ObjectStore& store, std::string place) : store_(store), place_(std::move(place)) {}
+  // The store outlives the reader. `place` is its name for people. The reader waits out the store's
+  // failures, unless its caller does.
+  enum class Retries : uint8_t { kHere, kByCaller };
+  ArchiveReader(ObjectStore& store, std::string place, Retries retries)
+      : store_(store), place_(std::move(place)), retries_(retries) {}
 
   // Reads the newest outline that is whole. An empty store has an empty one.
   Status open();
@@ -54,6 +57,7 @@ class ArchiveReader {
 
   ObjectStore& store_;
   const std::string place_;
+  const Retries retries_;
   std::vector<ObjectName> manifests_, packs_;
   ArchiveOutline outline_;
   uint64_t last_pack_ = 0;

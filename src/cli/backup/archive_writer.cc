@@ -2,7 +2,6 @@
 #include "cli/backup/archive_writer.h"
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +15,7 @@
 
 #include "base/random.h"
 #include "cli/backup/archive_reader.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 namespace {
@@ -29,19 +29,24 @@ constexpr int64_t kCheckEveryNs = 10 * kNsPerSecond;
 constexpr int64_t kSilentWriterNs =
     3 * kPackEveryNs;                            // A writer that is silent for longer has ended.
 constexpr int64_t kOutageNs = 5 * kNsPerSecond;  // Shorter failures disturb nobody.
-constexpr int kRetryMs = 1000;
 
 // Removes the objects with lower numbers, except those of writers after `writer`.
 Status remove_before(ObjectStore& store, uint64_t number, const ArchiveWriterId& writer) {
-  const Result<std::vector<std::string>> names = store.list("");
-  if (!names.ok()) return names.status();
-  std::vector<std::string> unneeded;
-  for (const std::string_view folder : {kManifests, kPacks}) {
-    for (const ObjectName& object : objects_in(folder, names.value())) {
-      if (object.number < number && object.writer <= writer) unneeded.push_back(object.in(folder));
+  Wait wait("the store to delete old objects", {});
+  size_t left = 0;
+  return wait.until([&] {
+    const Result<std::vector<std::string>> names = store.list("");
+    if (!names.ok()) return names.status();
+    std::vector<std::string> unneeded;
+    for (const std::string_view folder : {kManifests, kPacks}) {
+      for (const ObjectName& object : objects_in(folder, names.value())) {
+        if (object.number < number && object.writer <= writer)
+          unneeded.push_back(object.in(folder));
+      }
     }
-  }
-  return store.remove(unneeded);
+    if (unneeded.size() < std::exchange(left, unneeded.size())) wait.extend();
+    return store.remove(unneeded);
+  });
 }
 
 }  // namespace
@@ -93,7 +98,7 @@ class ArchiveWriter::Sink final : public PartSink {
 Status ArchiveWriter::open(const AskOrigin& ask_origin) {
   const Result<BackupOrigin> origin = ask_origin();
   if (!origin.ok()) return origin.status();
-  ArchiveReader reader(*store_, place_);
+  ArchiveReader reader(*store_, place_, ArchiveReader::Retries::kByCaller);
   Status status = reader.open();
   if (status.ok() && directory().empty()) status = small_files_.create();
   if (status.ok()) status = reader.unpack_files(disk_, directory(), ArchiveReader::Shared::kNewest);
@@ -121,10 +126,12 @@ Status ArchiveWriter::wait_for_silence(const ArchiveReader& reader) {
   for (const ObjectName& pack : reader.packs()) {
     if (pack.writer == next.writer) next.number = std::max(next.number, pack.number + 1);
   }
+  std::fprintf(stderr, "waiting to see whether the previous backup still writes to %s\n",
+               place_.c_str());
   // The last upload of a writer that was killed may still arrive, so it takes two.
   int arrived = 0;
   for (int64_t heard_ns = clock_.mono_ns(); clock_.mono_ns() - heard_ns < kSilentWriterNs;) {
-    ::poll(nullptr, 0, kRetryMs);
+    pause_ms(kMsPerSecond);
     const Status read = store_->read(std::vector{next.in(kPacks)}, [&](size_t, auto bytes) {
       if (!bytes) return false;
       heard_ns = clock_.mono_ns();
@@ -370,21 +377,15 @@ Status ArchiveWriter::work() {
 
 // A pack that has failed before goes first.
 Status ArchiveWriter::flush() {
-  constexpr int kAttempts = 3;
-  for (int failures = 0;;) {
-    const bool is_last = sealed_.empty();
-    const Status sent = send();
-    if (sent.ok() && is_last) return {};
-    if (sent.ok()) continue;
-    if (sent.code() != Code::kUnavailable || ++failures == kAttempts) return sent;
-    ::poll(nullptr, 0, kRetryMs);
-  }
+  const Status earlier = sealed_.empty() ? Status() : send();
+  return earlier.ok() ? send() : earlier;
 }
 
 Status ArchiveWriter::close() {
   if (id_.generation == 0) return {};
   add(Type::kClosed, {});
-  const Status flushed = flush();
+  constexpr int kStopS = 10;  // Whoever has stopped the backup will not wait much longer.
+  const Status flushed = Wait("the store", {.seconds = kStopS}).until([this] { return flush(); });
   if (removal_.joinable()) removal_.join();
   return flushed;
 }

@@ -1,7 +1,5 @@
 // `holdfast backup`: see backup_commands.h.
 
-#include <poll.h>
-
 #include <algorithm>
 #include <csignal>
 #include <functional>
@@ -25,14 +23,27 @@
 #include "cli/shard_finder.h"
 #include "cli/shared_copy.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 namespace {
 
 volatile std::sig_atomic_t interrupted = 0;
 
-constexpr int kServerAgainMs = 500;
+constexpr int kFirstContactS = 10;  // A shard lacks a primary while it joins or fails over.
 constexpr int64_t kLookForShardsNs = 5 * kNsPerSecond;
+
+std::vector<Address> servers_to_back_up(const BackupCommand& command) {
+  std::vector<Address> servers;
+  for (const std::string& host : command.hosts) {
+    const Result<Address> with_port = Address::parse(host);
+    servers.push_back(with_port.ok()
+                          ? with_port.value()
+                          : Address::tcp(std::string(without_brackets(host)), command.server.port));
+  }
+  if (servers.empty()) servers.push_back(Address::tcp(command.server.host, command.server.port));
+  return servers;
+}
 
 class Backup {
  public:
@@ -40,7 +51,8 @@ class Backup {
       : command_(command),
         destination_(destination),
         credentials_(credentials),
-        finder_(command.server, std::move(credentials)) {
+        finder_(servers_to_back_up(command).front(), std::move(credentials)) {
+    for (const Address& server : servers_to_back_up(command)) finder_.add_server(server);
     finder_.look_behind_gateways();
   }
 
@@ -53,7 +65,8 @@ class Backup {
     int64_t begun_ms = 0;  // the newer one
   };
 
-  Status until_it_works(const std::function<Status()>& attempt);
+  Status until_it_works(const char* what, int seconds,
+                        const std::function<Status()>& attempt) const;
   Status open();
   Status begin();
   Status record();
@@ -69,8 +82,7 @@ class Backup {
   Status end_at_one_moment();
   bool done();
   Status what_lacks(const ShardBackup& shard) const;
-  std::string worst_problem() const;
-  Status wait_out(const std::string& problem);
+  Status worst_problem() const;
   void tell_progress();
   void prune();
 
@@ -86,28 +98,28 @@ class Backup {
   int64_t looked_ns_ = 0;
   int64_t found_ms_ = 0;  // when there were no other shards than those that were found last
   int64_t begun_ns_ = 0;
-  std::string problem_;  // that was told
-  int64_t told_ns_ = 0;
-  int64_t denied_ns_ = 0;           // since when the server denies access; 0: it does not
-  std::string look_problem_;        // why the last look for shards failed
+  Status look_problem_;             // why the last look for shards failed
   uint64_t size_ = 0;               // of the copies, estimated; 0: not known
   int64_t ends_ms_ = 0;             // all shards are whole: there is a backup of that moment
   bool resumes_ = command_.follow;  // The backup goes on with the parts that are there.
   int64_t prunes_ns_ = INT64_MIN;   // when it is time to prune again
   bool knows_origin_ = false;  // The last look has shown that the stores are those of the backup.
   bool warned_of_shared_ = false, warned_of_origin_ = false;
-  ProgressLine progress_{.shown_ns = 0};
+  ProgressLine progress_;
 };
 
 // Each shard's part can be whole while slots that were just changing hands are in none of them. A
 // single backup then goes on to a later moment.
 Status Backup::run() {
   constexpr int kAttempts = 5;
-  Status status = until_it_works([this] { return open(); });
+  Status status = until_it_works("the backup to start", kFirstContactS, [this] { return open(); });
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     if (status.ok()) status = begin();
     if (status.ok()) status = record();
-    if (status.ok() && !command_.follow) status = destination_.flush();
+    if (status.ok() && !command_.follow) {
+      status =
+          until_it_works("the store", kStorePatienceS, [this] { return destination_.flush(); });
+    }
     if (!status.ok() || command_.follow) return status;
     const Result<FoundBackup> found = destination_.find();
     if (!found.ok() && found.status().code() != Code::kInvalid) return found.status();
@@ -119,37 +131,33 @@ Status Backup::run() {
   return Status::unavailable("slots moved during the backup, so it lacks some; run it again");
 }
 
-// A continuous backup waits for a server or a store that is away. A single one waits only for a
-// primary, which a shard lacks while it joins or fails over.
-Status Backup::until_it_works(const std::function<Status()>& attempt) {
-  const int64_t gives_up_ns = clock_.mono_ns() + 10 * kNsPerSecond;
-  for (;; ::poll(nullptr, 0, kServerAgainMs)) {
+// A continuous backup has no deadline, so a signal has to end the wait.
+Status Backup::until_it_works(const char* what, int seconds,
+                              const std::function<Status()>& attempt) const {
+  return Wait(what, {.seconds = command_.follow ? Wait::kNoDeadline : seconds}).until([&] {
     const Status status = attempt();
-    const bool is_brief = status.message().find("no primary") != std::string::npos;
-    const bool waits = command_.follow || (is_brief && clock_.mono_ns() < gives_up_ns);
-    if (status.code() != Code::kUnavailable || !waits || interrupted != 0) return status;
-    if (const Status goes_on = wait_out(status.message()); !goes_on.ok()) return goes_on;
-  }
+    return status.ok() || interrupted == 0 ? status : Status::io(status.message());
+  });
 }
 
 Status Backup::open() {
   return destination_.open([this]() -> Result<BackupOrigin> {
     const auto shards = finder_.find();
-    if (shards.status().code() == Code::kInvalid) return shards.status();
-    auto origin = shards.ok() ? ask_origin(shards.value(), credentials_) : shards.status();
-    return origin.ok() ? origin : Status::unavailable(origin.status().message());
+    return shards.ok() ? ask_origin(shards.value(), credentials_) : as_passing(shards.status());
   });
 }
 
 Status Backup::record() {
   constexpr int kLookMs = 50;
+  Wait wait("the backup to resume",
+            {.seconds = Wait::kNoDeadline});  // The shards keep the deadlines.
   while (interrupted == 0) {
     if (const Status worked = destination_.work(); !worked.ok()) return worked;
     if (const Status looked = look(); !looked.ok()) return looked;
     if (done()) break;
-    if (const Status waits = wait_out(worst_problem()); !waits.ok()) return waits;
+    if (const Status waits = wait.note(as_passing(worst_problem())); !waits.ok()) return waits;
     tell_progress();
-    ::poll(nullptr, 0, kLookMs);
+    pause_ms(kLookMs);
   }
   Status ended;
   for (Pulled& shard : shards_) {
@@ -169,18 +177,17 @@ Status Backup::what_lacks(const ShardBackup& shard) const {
   if (!shard.whole()) return Status::unavailable("stopped before the first full copy was complete");
   const int64_t behind_s = shard.behind_s();
   if (!command_.follow || behind_s < kBehindS) return {};
-  const std::string problem = shard.problem();
+  const std::string problem = shard.problem().message();
   return Status::unavailable("stopped while the backup was " + std::to_string(behind_s) +
                              " s behind the server" + (problem.empty() ? "" : ": " + problem));
 }
 
 Status Backup::begin() {
   std::vector<ShardFinder::Found> shards;
-  const Status reached = until_it_works([&] {
+  const Status reached = until_it_works("the server", kFirstContactS, [&] {
     const auto found = find();
     if (found.ok()) shards = found.value();
-    const bool lasts = found.ok() || found.status().code() == Code::kInvalid;
-    return lasts ? found.status() : Status::unavailable(found.status().message());
+    return found.status();
   });
   if (!reached.ok()) return reached;
   begun_ns_ = looked_ns_ = clock_.mono_ns();
@@ -217,9 +224,9 @@ Status Backup::begin() {
 Result<std::vector<ShardFinder::Found>> Backup::find() {
   const int64_t asked_ms = clock_.wall_ms();
   auto found = finder_.find();
-  if (!found.ok()) return found;
+  if (!found.ok()) return as_passing(found.status());
   const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
-  if (!origin.ok()) return Status::unavailable(origin.status().message());
+  if (!origin.ok()) return origin.status();
   const std::string& directory = destination_.directory();
   Status noted = check_origin(disk_, directory, origin.value(), command_.directory);
   if (noted.ok()) noted = note_origin(disk_, directory, origin.value(), clock_.wall_ms());
@@ -240,12 +247,12 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
 Status Backup::save_shared(const Address& primary) {
   RespClient client(credentials_);
   const Status connected = client.connect(primary.host, primary.port);
-  if (!connected.ok()) return primary_lost(primary, connected.message());
+  if (!connected.ok()) return primary_lost(primary, connected);
   const Result<SharedState> state = ask_shared(client);
   if (state.ok())
     return note_shared(disk_, destination_.directory(), state.value(), clock_.wall_ms());
   if (state.status().code() == Code::kUnavailable) {
-    return primary_lost(primary, state.status().message());
+    return primary_lost(primary, state.status());
   }
   if (state.status().code() == Code::kInvalid && !std::exchange(warned_of_shared_, true)) {
     std::fputs("shared users and settings are left out: the user needs +share|list +acl|list\n",
@@ -283,7 +290,7 @@ Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
   const int64_t found_before_ms = found_ms_;
   const auto found = find();
-  look_problem_ = found.status().message();
+  look_problem_ = found.status();
   if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
   std::set<ShardId> there;
   for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
@@ -341,12 +348,13 @@ Status Backup::look() {
 Status Backup::look_at(Pulled& shard) {
   if (shard.next != nullptr && shard.next->whole()) shard.now = std::move(shard.next);
   if (shard.next != nullptr && shard.next->ended()) {
-    return Status::unavailable(shard.next->problem());
+    return as_passing(shard.next->problem());
   }
   const bool old = clock_.wall_ms() - shard.begun_ms > command_.renew_s * 1000;
   const bool ended = shard.now->ended();
-  if (ended && (!command_.follow || !shard.now->whole())) {
-    return Status::unavailable(shard.now->problem());
+  if (ended &&
+      (!command_.follow || !shard.now->whole() || shard.now->problem().code() == Code::kDenied)) {
+    return as_passing(shard.now->problem());
   }
   const bool has_gaps = destination_.has_gaps(shard.now->directory());
   if (has_gaps && !command_.follow) {
@@ -354,7 +362,7 @@ Status Backup::look_at(Pulled& shard) {
   }
   if (shard.next == nullptr && command_.follow && (old || ended || has_gaps)) {
     std::fprintf(stderr, "starting a new full copy of shard %u%s\n", shard.now->shard(),
-                 ended ? (": " + shard.now->problem()).c_str() : "");
+                 ended ? (": " + shard.now->problem().message()).c_str() : "");
     shard.next = start(shard.now->shard(), {});
     shard.begun_ms = clock_.wall_ms();
   }
@@ -389,40 +397,19 @@ bool Backup::done() {
       shards_, [this](const Pulled& shard) { return shard.now->clock_ms() >= ends_ms_; });
 }
 
-std::string Backup::worst_problem() const {
-  std::string worst = look_problem_;
+Status Backup::worst_problem() const {
+  Status worst = look_problem_;
   for (const Pulled& shard : shards_) {
-    const std::string problem = (shard.next != nullptr ? shard.next : shard.now)->problem();
-    if (!problem.empty() && !is_access_denied(worst)) worst = problem;
+    const Status problem = (shard.next != nullptr ? shard.next : shard.now)->problem();
+    if (!problem.ok() && worst.code() != Code::kDenied) worst = problem;
   }
   return worst;
 }
 
-// Reports the problem, if there is one, and says whether to go on. A denial gets a short while,
-// because a node that has just started may not have the shared users yet.
-Status Backup::wait_out(const std::string& problem) {
-  constexpr int64_t kRemindNs = 60 * kNsPerSecond;
-  constexpr int64_t kMaxDeniedNs = kLookForShardsNs + 3 * kNsPerSecond;  // outlasts one look
-  const int64_t now_ns = clock_.mono_ns();
-  const bool is_new = problem != std::exchange(problem_, problem);
-  if (!problem.empty() && (is_new || now_ns - told_ns_ > kRemindNs)) {
-    std::fprintf(stderr, "waiting: %s\n", problem.c_str());
-    told_ns_ = now_ns;
-  }
-  if (!is_access_denied(problem)) {
-    denied_ns_ = 0;
-    return {};
-  }
-  if (denied_ns_ == 0) denied_ns_ = now_ns;
-  if (now_ns - denied_ns_ < kMaxDeniedNs) return {};
-  return Status::unavailable(
-      "access is denied; correct HOLDFAST_PASSWORD, the user's rights or the certificates, and "
-      "start the backup again: " +
-      problem);
-}
-
+// The log of a continuous backup gets no such lines after the first copy.
 void Backup::tell_progress() {
-  if (!progress_.due()) return;
+  if (!progress_.due() || (command_.follow && ends_ms_ != 0 && !ProgressLine::on_terminal()))
+    return;
   constexpr double kMb = 1 << 20;
   uint64_t bytes = 0;
   int64_t as_of_ms = INT64_MAX;
@@ -476,6 +463,7 @@ void Backup::prune() {
     destination_.remove(part);
     say("removed {}", part.directory);
   }
+  std::fflush(stdout);
 }
 
 std::unique_ptr<BackupDestination> destination_of(Disk& disk, const std::string& place) {
@@ -490,9 +478,22 @@ ExitCode run_backup(const BackupCommand& command) {
   const std::unique_ptr<BackupDestination> destination = destination_of(disk, command.directory);
   const Result<Credentials> credentials = command.server.credentials();
   Status status = credentials.status();
+  if (command.follow) remark("starting a continuous backup to {}", command.directory);
+  if (command.keep_s > 0) {
+    const int64_t oldest_ms = std::max<int64_t>(0, RealClock().wall_ms() - command.keep_s * 1000);
+    say("--prune will delete what is needed only to restore moments before {}",
+        moment_text(oldest_ms));
+    std::fflush(stdout);
+  }
   if (status.ok()) {
     for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
     status = Backup(command, credentials.value(), *destination).run();
+  }
+  if (status.code() == Code::kDenied) {
+    status = with_context(
+        "access is denied; correct HOLDFAST_PASSWORD, the user's rights or the certificates, and "
+        "start the backup again",
+        status);
   }
   if (const Status closed = destination->close(); status.ok()) status = closed;
   ProgressLine::clear();

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"
@@ -14,6 +15,7 @@ namespace holdfast {
 // then on.
 struct BackupCommand {
   ServerChoice server;
+  std::vector<std::string> hosts;  // each HOST or HOST:PORT; empty: the host of `server`
   std::string directory;
   bool follow = false;
   uint64_t bytes_per_second = 0;  // of each shard; 0: as fast as it goes

@@ -45,7 +45,7 @@ class BackupDestination {
   virtual Status problem() const { return {}; }
   // Whether the sinks have to wait.
   virtual bool is_full() const { return false; }
-  // Afterwards, find() shows all that the sinks were given.
+  // Afterwards, find() shows all that the sinks were given. kUnavailable: that may work later.
   virtual Status flush() { return {}; }
   // Flushes for the last time.
   virtual Status close() { return {}; }

@@ -1,45 +1,26 @@
 // The options of `holdfast backup`, `restore` and `export`, with their help texts.
-#include <map>
-
 #include "cli/arguments.h"
 #include "cli/backup/place_argument.h"
 #include "cli/grammar.h"
+#include "cli/quantities.h"
 
 namespace holdfast {
 
 void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loading) {
-  // Not M, which may be months.
-  const std::map<std::string, int64_t> units = {
-      {"s", 1},      {"S", 1},      {"m", 60},         {"h", 3600},      {"H", 3600},
-      {"d", 86'400}, {"D", 86'400}, {"w", 7 * 86'400}, {"W", 7 * 86'400}};
-  const auto duration = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
-  constexpr int64_t kLongest = 100 * 366 * int64_t{86'400};
-  const auto has_unit = [](const std::string& bytes) {
-    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
-                                            : "";
-  };
   CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
   add_backup_place(*backup, saving.directory, "The backup directory");
-  add_server(*backup, "Host of the server, or of any node", saving.server);
+  add_servers(*backup, "The server, or some nodes with commas between them", saving.server,
+              saving.hosts);
   backup->add_flag("--follow", saving.follow, "Keep recording writes until stopped");
-  backup
-      ->add_option("--rate", saving.bytes_per_second,
-                   "Read at most this much per shard and second, such as 64mb")
-      ->transform(CLI::AsSizeValue(false))
-      ->type_name("SIZE")
-      ->check(has_unit);
-  backup->add_option("--renew", saving.renew_s, "With --follow: start a new full copy this often")
-      ->type_name("DURATION")
-      ->transform(duration)
-      ->check(CLI::Range(int64_t{1}, kLongest))
+  add_rate(*backup, saving.bytes_per_second,
+           "Read at most this much per shard and second, such as 64mb");
+  add_duration(*backup, "--renew", saving.renew_s, 1,
+               "With --follow: start a new full copy this often")
       ->default_str("1d");
-  backup
-      ->add_option("--prune", saving.keep_s,
-                   "Delete what is needed only to restore moments older than this, such as 7d")
-      ->type_name("DURATION")
-      ->transform(duration)
-      ->check(CLI::Range(int64_t{0}, kLongest));
+  add_duration(*backup, "--prune", saving.keep_s, 0,
+               "Delete what is needed only to restore moments older than this, such as 7d");
   backup->footer(
+      "A DURATION has a unit: 90s, 30m (minutes), 12h, 7d or 2w.\n"
       "With --follow, it resumes where it stopped. 'holdfast verify DIR' checks a backup.\n"
       "s3:// needs rclone, and takes its keys and endpoint from the AWS_* variables.\n");
   CLI::App* restore =

@@ -106,10 +106,16 @@ Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin
 
 }  // namespace
 
-Status primary_lost(const Address& primary, const std::string& why) {
-  if (is_access_denied(why)) return Status::unavailable(why);
+Status as_passing(const Status& status) {
+  return status.ok() || status.code() == Code::kDenied ? status
+                                                       : Status::unavailable(status.message());
+}
+
+Status primary_lost(const Address& primary, const Status& why) {
+  HF_ASSERT(!why.ok());
+  if (why.code() == Code::kDenied) return why;
   return Status::unavailable(
-      fmt::format("there is no primary at {}: {}", primary.to_string(), why));
+      fmt::format("there is no primary at {}: {}", primary.to_string(), why.message()));
 }
 
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
@@ -121,15 +127,15 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
     if (origin.address.empty()) origin.address = address;
     RespClient client(credentials);
     const Status connected = client.connect(shard.primary);
-    if (!connected.ok()) return primary_lost(shard.primary, connected.message());
+    if (!connected.ok()) return primary_lost(shard.primary, connected);
     std::vector<std::string> words = {"SHARD", "INFO"};
     if (shard.shard != 0) words.push_back(std::to_string(shard.shard));
     const Result<RespValue> info = client.ask(words);
-    if (!info.ok()) return primary_lost(shard.primary, info.status().message());
+    if (!info.ok()) return primary_lost(shard.primary, info.status());
     origin.told &= !is_forbidden(info.value());
-    const std::string& text = info.value().text;
-    if (text.starts_with("ERR this server does not host")) return primary_lost(shard.primary, text);
-    if (info.value().error() && origin.told) return Status::unavailable(text);
+    if (info.value().error() && !is_forbidden(info.value())) {
+      return primary_lost(shard.primary, info.value().status());
+    }
     // A node that has just started may list no members yet, not even itself.
     const std::string& own = info.value().field("store").text;
     if (!own.empty() && own != hex16(0)) stores.insert(own);
@@ -138,7 +144,7 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
       stores.insert(store == hex16(0) ? address : store);
     }
     const Status asked = ask_besides(client, &besides, &origin.told);
-    if (!asked.ok()) return primary_lost(shard.primary, asked.message());
+    if (!asked.ok()) return primary_lost(shard.primary, asked);
   }
   origin.stores.assign(stores.begin(), stores.end());
   origin.besides.assign(besides.begin(), besides.end());

@@ -30,9 +30,11 @@ struct BackupOrigin {
   bool told = true;                  // false: the user may not ask for all of that
 };
 
-// The error for a node that has failed, or lost its shard, since it was named as a primary. Even a
-// single backup waits for the next one.
-Status primary_lost(const Address& primary, const std::string& why);
+// Whatever has gone wrong at a server, another attempt or another node may do. Gives the error as
+// kUnavailable, unless it is a denial.
+Status as_passing(const Status& status);
+// The error for a node that has failed, or lost its shard, since it was named as a primary.
+Status primary_lost(const Address& primary, const Status& why);
 
 // Asks the primaries of all shards.
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,

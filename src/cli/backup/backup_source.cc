@@ -27,7 +27,7 @@ Result<FoundBackup> BackupSource::find_in_directory() {
 
 Result<FoundBackup> BackupSource::find_in_archive() {
   store_ = open_object_store(disk_, place_);
-  ArchiveReader& archive = archive_.emplace(*store_, place_);
+  ArchiveReader& archive = archive_.emplace(*store_, place_, ArchiveReader::Retries::kHere);
   Status status = archive.open();
   if (status.ok()) status = unpacked_.create();
   if (status.ok())

@@ -5,11 +5,14 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cctype>
 #include <utility>
 
+#include "base/clock.h"
 #include "base/text/plain_text.h"
 #include "cli/backup/rclone.h"
+#include "cli/wait.h"
 #include "node/temporary_directory.h"
 
 namespace holdfast {
@@ -82,7 +85,7 @@ class RcloneStore final : public ObjectStore {
 
   Result<std::vector<std::string>> list(const std::string& folder) override {
     const Result<std::string> lines =
-        run({"lsf", "--recursive", "--max-depth=2", "--files-only", path_of(folder)}, {});
+        run(listing_, {"lsf", "--recursive", "--max-depth=2", "--files-only", path_of(folder)}, {});
     if (!lines.ok() && lines.status().code() != Code::kNotFound) return lines.status();
     std::vector<std::string> names;
     for (const std::string_view line : lines_of(lines.ok() ? lines.value() : std::string_view())) {
@@ -93,18 +96,23 @@ class RcloneStore final : public ObjectStore {
   }
 
   Status put(const std::string& name, std::string_view bytes) override {
-    return run({"rcat", path_of(name)}, bytes).status();
+    return run(uploading_, {"rcat", path_of(name)}, bytes).status();
   }
 
-  // One run of rclone fetches many small objects, or a few large ones.
+  // One run of rclone fetches many small objects, or a few large ones. If it cannot look up one of
+  // them it fetches none, and rclone 1.60 hangs if that befalls 16 in a batch of more than 32. So
+  // batches shrink after a failure, and grow back slowly.
   Status read(std::span<const std::string> names, const Visitor& visit) override {
-    constexpr size_t kMinBatch = 8, kMaxBatch = 512, kBatchBytes = 256 << 20;
+    constexpr size_t kMinBatch = 8, kBatchBytes = 256 << 20;
     bool more = true;
     for (size_t done = 0, count = kMinBatch; more && done < names.size();) {
-      const auto batch = names.subspan(done, std::min(count, names.size() - done));
+      const auto batch =
+          names.subspan(done, std::min({count, batch_limit_.load(), names.size() - done}));
       TemporaryDirectory fetched;
-      Status status = fetched.create();
-      if (status.ok()) status = run_on(batch, {"copy", remote_, fetched.path()});
+      if (const Status created = fetched.create(); !created.ok()) return created;
+      Status status = run_on(batch, fetching_, {"copy", "--no-traverse", remote_, fetched.path()});
+      batch_limit_ =
+          status.ok() ? std::min(batch_limit_ * 5 / 4 + 1, kMaxBatch) : batch.size() / 4 + 1;
       size_t largest = 1;
       if (status.ok()) {
         status = DirectoryStore(disk_, fetched.path()).read(batch, [&](size_t i, auto bytes) {
@@ -120,29 +128,52 @@ class RcloneStore final : public ObjectStore {
     return {};
   }
 
+  // rclone finds the objects in a list, which takes far fewer requests than looking each one up.
   Status remove(std::span<const std::string> names) override {
-    return names.empty() ? Status() : run_on(names, {"delete", remote_});
+    return names.empty() ? Status() : run_on(names, deleting_, {"delete", remote_});
   }
 
  private:
+  static constexpr size_t kMaxBatch = 512;
+
+  // A store can fail at one kind of job while it does the others.
+  struct Job {
+    const char* purpose;
+    std::atomic<int64_t> unknown_since_ns = 0;  // 0: the last run had no unknown error
+  };
+
   std::string path_of(const std::string& name) const {
     return remote_ + (remote_.ends_with(':') || name.empty() ? "" : "/") + name;
   }
 
-  Result<std::string> run(std::vector<std::string> words, std::string_view input) const {
-    Result<std::string> output = run_rclone(std::move(words), input, place_.starts_with(kS3Prefix));
-    if (output.ok()) return output;
-    return Status(output.status().code(), place_ + ": " + output.status().message());
+  // An error that we do not know counts as an outage, until it has lasted for a minute.
+  Result<std::string> run(Job& job, std::vector<std::string> words, std::string_view input) {
+    Result<std::string> output =
+        run_rclone(std::move(words), input, place_.starts_with(kS3Prefix), job.purpose);
+    const Status status = with_context(place_, output.status());
+    if (status.code() != Code::kIo) {
+      job.unknown_since_ns = 0;
+      if (output.ok()) return output;
+      // Unlike a node's denial, that of a store is not worth waiting out.
+      return status.code() == Code::kDenied ? Status::io(status.message()) : status;
+    }
+    const int64_t now_ns = RealClock().mono_ns();
+    int64_t since_ns = 0;
+    const bool is_first = job.unknown_since_ns.compare_exchange_strong(since_ns, now_ns);
+    const bool lasts = !is_first && now_ns - since_ns >= kStorePatienceS * kNsPerSecond;
+    return lasts ? status : Status::unavailable(status.message());
   }
 
-  Status run_on(std::span<const std::string> names, std::vector<std::string> words) const {
-    words.insert(words.end(),
-                 {"--files-from-raw=-", "--no-traverse", "--transfers=16", "--checkers=16"});
-    return run(std::move(words), fmt::format("{}\n", fmt::join(names, "\n"))).status();
+  Status run_on(std::span<const std::string> names, Job& job, std::vector<std::string> words) {
+    words.insert(words.end(), {"--files-from-raw=-", "--transfers=16", "--checkers=16"});
+    return run(job, std::move(words), fmt::format("{}\n", fmt::join(names, "\n"))).status();
   }
 
   Disk& disk_;
   const std::string place_, remote_;
+  std::atomic<size_t> batch_limit_ = kMaxBatch;
+  Job listing_{"list objects"}, fetching_{"fetch objects"};
+  Job uploading_{"upload an object"}, deleting_{"delete objects"};
 };
 
 }  // namespace

@@ -5,7 +5,7 @@
 //   rclone:REMOTE:PATH    a remote of rclone's configuration
 //   file:///PATH          which needs no rclone
 //
-// Errors: kUnavailable may pass. Any other code needs a person.
+// Errors: kUnavailable may pass, and the caller retries. Any other code needs a person.
 // Threads: any, also several at once.
 #pragma once
 
@@ -21,6 +21,9 @@
 #include "base/status.h"
 
 namespace holdfast {
+
+// Work that is under way is given up when the store has failed for this long.
+inline constexpr int kStorePatienceS = 60;
 
 class ObjectStore {
  public:

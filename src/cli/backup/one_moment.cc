@@ -1,8 +1,6 @@
 // See one_moment.h.
 #include "cli/backup/one_moment.h"
 
-#include <poll.h>
-
 #include <algorithm>
 #include <cmath>
 #include <memory>
@@ -11,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/text/parse_number.h"
+#include "cli/wait.h"
 #include "resp/protocol/append_command.h"
 
 namespace holdfast {
@@ -67,7 +66,7 @@ Result<LogEnds> read_ends(const Primaries& primaries,
 Result<std::optional<LogEnds>> wait_for_transactions(const Primaries& primaries,
                                                      const std::vector<ShardFinder::Found>& shards,
                                                      int64_t deadline_ns) {
-  for (std::map<ShardId, Seq> wanted;; ::poll(nullptr, 0, 1)) {
+  for (std::map<ShardId, Seq> wanted;; pause_ms(1)) {
     const Result<LogEnds> read = read_ends(primaries, shards);
     if (!read.ok()) return read.status();
     if (RealClock().mono_ns() >= deadline_ns) return std::optional<LogEnds>();

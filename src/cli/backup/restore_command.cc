@@ -23,6 +23,7 @@
 #include "cli/backup/whole_transactions.h"
 #include "cli/import/import_command.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 #include "node/temporary_directory.h"
 
 namespace holdfast {
@@ -228,7 +229,9 @@ ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& int
 // have to find their shards, and what they are at that moment has to be known first.
 Result<ExitCode> Restore::restore(const ServerChoice& into) {
   RestoreTarget target(into);
-  if (const Status opened = target.open(); !opened.ok()) return opened;
+  // The shards of a cluster that has just been founded are still choosing their primaries.
+  const Status opened = Wait("the target", {.seconds = 10}).until([&] { return target.open(); });
+  if (!opened.ok()) return opened;
   const Result<RestoreTarget::Counts> before = target.count();
   if (!before.ok()) return before.status();
   const bool alone = parts_.size() == 1 && target.takes_logs() && !merges();

@@ -1,4 +1,5 @@
-// See restore_target.h.
+// See restore_target.h. A server's refusal goes through as_passing(), because its own code may be
+// kInvalid, which `restore` reports as a mistake on the command line.
 #include "cli/backup/restore_target.h"
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include "base/io/real_disk.h"
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "cli/backup/backup_origin.h"
 #include "cli/backup/file_visitors.h"
 #include "cli/shard_finder.h"
 #include "node/info_reply.h"
@@ -46,12 +48,12 @@ Status RestoreTarget::open() {
   if (!credentials.ok()) return credentials.status();
   const Result<std::vector<Address>> addresses =
       ShardFinder(server_, credentials.value()).primaries();
-  if (!addresses.ok()) return addresses.status();
+  if (!addresses.ok()) return as_passing(addresses.status());
   primaries_.clear();
   for (const Address& address : addresses.value()) {
     auto client = std::make_unique<RespClient>(credentials.value());
     const Status connected = client->connect(address.host, address.port);
-    if (!connected.ok()) return connected;
+    if (!connected.ok()) return as_passing(connected);
     client->wait_up_to(kLongestStepS);
     const Result<RespValue> feeds = client->ask({"FEED", "LIST"});
     if (!feeds.ok()) return feeds.status();
@@ -80,7 +82,7 @@ Result<RestoreTarget::Counts> RestoreTarget::count() {
   Counts all;
   for (const auto& primary : primaries_) {
     const Result<RespValue> info = primary->ask_ok({"INFO"});
-    if (!info.ok()) return info.status();
+    if (!info.ok()) return as_passing(info.status());
     for (const std::string_view line : lines_of(info.value().text)) {
       if (!line.starts_with("db")) continue;
       all.keys += number_after(":keys=", line);
@@ -142,7 +144,7 @@ Status RestoreTarget::check_room() {
     const Result<RespValue> info = primary->ask_ok({"INFO"});
     const Result<RespValue> bulk =
         info.ok() ? primary->ask({"CONFIG", "GET", "proto-max-bulk-len"}) : info;
-    if (!bulk.ok()) return bulk.status();
+    if (!bulk.ok()) return as_passing(bulk.status());
     const uint64_t max_bytes = number_after("", bulk.value().field("proto-max-bulk-len").text);
     if (max_bytes != 0 && largest_value_bytes_ > max_bytes) {
       return cannot_restore(fmt::format(
@@ -189,7 +191,8 @@ Status RestoreTarget::clear() {
   if (const Status allowed = check_allows(trials); !allowed.ok()) return allowed;
   for (const Words& words : commands) {
     for (const auto& primary : primaries_) {
-      if (const Result<RespValue> done = primary->ask_ok(words); !done.ok()) return done.status();
+      if (const Result<RespValue> done = primary->ask_ok(words); !done.ok())
+        return as_passing(done.status());
     }
   }
   return {};

@@ -5,6 +5,7 @@
 #include "base/process.h"
 #include "cli/backup/part_sink.h"
 #include "cli/shard_finder.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 
@@ -26,8 +27,14 @@ Status ScratchServer::start(uint64_t file_bytes) {
   options.log.level = LogLevel::kError;
   options.resp_port = choice_.port = port.value()[0];
   options.resp_password = choice_.password = random_secret();
-  const Status started = server_.start();
-  return started.ok() ? server_.wait_until_ready() : started;
+  if (const Status started = server_.start(); !started.ok()) return started;
+  constexpr int kStartS = 300, kLookMs = 1000;  // It may have to write its log to a slow disk.
+  return Wait("the temporary server", {.seconds = kStartS}).until([this] {
+    if (server_.is_ready(kLookMs)) return Status();
+    const std::optional<ChildServer::Exit> ended = server_.exited();
+    return ended ? Status::io(server_.name() + " did not start (" + ended->text() + ")")
+                 : Status::unavailable("it is still starting in " + directory());
+  });
 }
 
 Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& path,
@@ -49,7 +56,8 @@ Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& pa
   if (status.ok()) status = client.send("*1\r\n$4\r\nSYNC\r\n");
   if (!status.ok()) return status;
   uint64_t size = 0;
-  status = client.receive_copy([&](std::string_view part) {
+  SyncReader sync(SyncReader::Stage::kLength);
+  status = client.receive_copy(sync, [&](std::string_view part) {
     const uint64_t at = size;
     size += part.size();
     return write_and_pace(*file.value(), at, part);

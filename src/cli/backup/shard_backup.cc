@@ -1,68 +1,63 @@
 // See shard_backup.h.
 #include "cli/backup/shard_backup.h"
 
-#include <poll.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <utility>
 
 #include "base/clock.h"
-#include "resp/protocol/refusals.h"
+#include "cli/tool_output.h"
+#include "resp/protocol/append_command.h"
 #include "store/effects/entry_text.h"
 
 namespace holdfast {
 namespace {
 
-constexpr int kAgainMs = 500;
-constexpr int64_t kGivesUpNs = 60 * kNsPerSecond;
+constexpr int kShardPatienceS = 60;
 constexpr int kMostCopies = 5;
-
-// Whatever happened to the connection, another one may do.
-Status later(const Status& of_connection) { return Status::unavailable(of_connection.message()); }
 
 }  // namespace
 
 ShardBackup::ShardBackup(BackupDestination& destination, Work work)
     : destination_(destination),
       work_(std::move(work)),
-      heard_ns_(RealClock().mono_ns()),
-      caught_up_ns_(heard_ns_),
+      wait_(fmt::format("shard {}", work_.shard),
+            {.seconds = work_.patient ? Wait::kNoDeadline : kShardPatienceS, .min_pause_ms = 500},
+            nullptr),
+      caught_up_ns_(RealClock().mono_ns()),
       thread_([this] { run(); }) {}
 
 ShardBackup::~ShardBackup() { (void)end(); }
 
-std::string ShardBackup::problem() const {
+Status ShardBackup::problem() const {
   const std::lock_guard lock(mutex_);
   return problem_;
 }
 
 void ShardBackup::tell(const Status& status) {
   const std::lock_guard lock(mutex_);
-  problem_ = status.message();
+  problem_ = status;
 }
 
 int64_t ShardBackup::behind_s() const {
   return (RealClock().mono_ns() - caught_up_ns_) / kNsPerSecond;
 }
 
-// A shard that has gone for good, or is flushed again and again, would be waited for for ever.
-Status ShardBackup::give_up_if_due(const Status& status) const {
-  if (work_.patient || status.code() != Code::kUnavailable) return status;
-  const int64_t silent_ns = RealClock().mono_ns() - heard_ns_;
-  if (silent_ns < kGivesUpNs && copies_ < kMostCopies) return status;
-  return Status::not_found("gave up after repeated failures: " + status.message());
-}
-
 void ShardBackup::run() {
   while (!stops_ && !ended_) {
-    const Status status = give_up_if_due(follow());
+    Status status = follow();
     if (stops_) break;
+    // A shard that is flushed again and again would otherwise be copied for ever.
+    if (!work_.patient && copies_ >= kMostCopies && status.code() == Code::kUnavailable) {
+      status = Status::not_found("gave up after repeated failures: " + status.message());
+    }
     tell(status);
+    status = wait_.pause_after(status);
+    if (status.ok()) continue;
     // What is there stays as it is: what follows belongs to another part, or nowhere.
-    ended_ = status.code() != Code::kUnavailable;
+    tell(status);
     failed_ = status.code() == Code::kIo || status.code() == Code::kNoSpace;
-    if (!ended_) ::poll(nullptr, 0, kAgainMs);
+    ended_ = true;
   }
   if (!writer_ || failed_) return;
   const Status finished = writer_->finish();
@@ -73,16 +68,16 @@ void ShardBackup::run() {
 Status ShardBackup::end() {
   stops_ = true;
   if (thread_.joinable()) thread_.join();
-  return failed_ ? Status::unavailable(problem()) : Status();
+  return failed_ ? problem() : Status();
 }
 
 Status ShardBackup::follow() {
   if (const Status problem = destination_.problem(); !problem.ok()) return problem;
   const Result<Address> primary = work_.primary();
-  if (!primary.ok()) return later(primary.status());
+  if (!primary.ok()) return as_passing(primary.status());
   RespClient client(work_.credentials);
   Status status = client.connect(primary.value().host, primary.value().port);
-  if (!status.ok()) return later(status);
+  if (!status.ok()) return as_passing(status);
   client.wait_up_to(kPatienceS);
   begun_ns_ = RealClock().mono_ns();
   bytes_ = 0;
@@ -139,41 +134,37 @@ Status ShardBackup::greet(RespClient& client) {
   if (has_part || work_.absent_ms != 0) {
     terms.insert(terms.end(), {"behind", position_text(has_part ? writer_->at() : LogPosition())});
   }
-  for (const std::vector<std::string>& words : {terms, {"PSYNC", "?", "-1"}}) {
-    const Result<RespValue> answer = client.ask(words);
-    if (!answer.ok()) return later(answer.status());
-    const std::string& text = answer.value().text;
-    if (answer.value().error()) {
-      const bool may_pass = invites_retry(text) || text.starts_with("NOMASTERLINK");
-      return may_pass ? Status::unavailable(text) : Status::invalid(text);
-    }
-    if (text.starts_with("CONTINUE")) {
-      if (has_part) return {};
-      make_writer();
-      return writer_->begin_empty(work_.directory, work_.absent_ms);
-    }
-    if (text.starts_with("FULLRESYNC")) {
-      if (has_part)
-        return Status::not_found(
-            "the server no longer has the writes that follow the end of the backup");
-      if (work_.absent_ms != 0 && copies_ == 0) {
-        std::fprintf(
-            stderr, "starting a full copy of shard %u: the server no longer has its first writes\n",
-            work_.shard);
-      }
-      return take_copy(client);
-    }
+  std::string request;
+  append_command(&request, {"PSYNC", "?", "-1"});
+  SyncReader sync;
+  Status status = client.ask_ok(terms).status();
+  if (status.ok()) status = client.send(request);
+  if (status.ok()) status = client.receive_line(sync);
+  if (!status.ok()) return status;
+  if (sync.stage() == SyncReader::Stage::kCommands) {
+    if (has_part) return {};
+    make_writer();
+    return writer_->begin_empty(work_.directory, work_.absent_ms);
   }
-  return Status::invalid(
-      "this server cannot be backed up: it does not send a copy as Holdfast does");
+  if (has_part) {
+    return Status::not_found(
+        "the server no longer has the writes that follow the end of the backup");
+  }
+  if (work_.absent_ms != 0 && copies_ == 0) {
+    std::fprintf(stderr,
+                 "starting a full copy of shard %u: the server no longer has its first writes\n",
+                 work_.shard);
+  }
+  return take_copy(client, sync);
 }
 
-Status ShardBackup::take_copy(RespClient& client) {
+Status ShardBackup::take_copy(RespClient& client, SyncReader& sync) {
   ++copies_;
+  if (work_.patient) remark("copying shard {} from {}", work_.shard, client.address().to_string());
   make_writer();
   if (const Status begun = writer_->begin(work_.directory); !begun.ok()) return begun;
   tell({});
-  const Status copied = client.receive_copy([this](std::string_view part) {
+  const Status copied = client.receive_copy(sync, [this](std::string_view part) {
     const Status paced = stops_ ? Status::unavailable("ended") : pace(part.size());
     return paced.ok() ? writer_->add_copy(part) : paced;
   });
@@ -192,15 +183,16 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
   constexpr int64_t kSyncNs = kNsPerSecond / 5;
   RealClock clock;
   int64_t due_ns = 0;
+  bool announces = work_.patient;
   while (!stops_) {
     const int64_t left_ms = std::max<int64_t>(0, due_ns - clock.mono_ns()) / kNsPerMs;
     if (!writer_->has_news() || client.has_more_within(left_ms)) {
       const Result<std::string> part = client.receive_some();
-      if (!part.ok()) return later(part.status());
+      if (!part.ok()) return primary_lost(primary, part.status());
       if (const Status paced = pace(part.value().size()); !paced.ok()) return paced;
       measure_clock(primary);
       const Status added = add_log(part.value());
-      if (added.code() == Code::kStale && !whole_) return later(added);
+      if (added.code() == Code::kStale && !whole_) return as_passing(added);
       if (!added.ok()) return added;
     }
     const bool first = writer_->whole() && !whole_;
@@ -211,6 +203,9 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
     if (writer_->caught_up()) caught_up_ns_ = now_ns;
     clock_ms_ = writer_->clock_ms();
     whole_ = writer_->whole();
+    if (whole_ && std::exchange(announces, false)) {
+      remark("recording the writes of shard {} at {}", work_.shard, primary.to_string());
+    }
     tell({});
   }
   return {};
@@ -220,15 +215,15 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
 Status ShardBackup::pace(uint64_t bytes) {
   constexpr int kFullMs = 10;
   while (destination_.is_full() && destination_.problem().ok() && !stops_) {
-    ::poll(nullptr, 0, kFullMs);
+    pause_ms(kFullMs);
   }
   if (const Status problem = destination_.problem(); !problem.ok()) return problem;
   bytes_ += bytes;
-  heard_ns_ = RealClock().mono_ns();
+  (void)wait_.note({});
   if (work_.bytes_per_second == 0) return {};
   const double due_s = static_cast<double>(bytes_) / static_cast<double>(work_.bytes_per_second);
   const double took_s = static_cast<double>(RealClock().mono_ns() - begun_ns_) / kNsPerSecond;
-  if (due_s > took_s) ::poll(nullptr, 0, static_cast<int>((due_s - took_s) * 1000));
+  if (due_s > took_s) pause_ms(static_cast<int64_t>((due_s - took_s) * 1000));
   return {};
 }
 

@@ -17,6 +17,7 @@
 #include "cli/backup/backup_destination.h"
 #include "cli/backup/backup_writer.h"
 #include "cli/backup/one_moment.h"
+#include "cli/wait.h"
 #include "resp/protocol/resp_client.h"
 
 namespace holdfast {
@@ -49,8 +50,8 @@ class ShardBackup {
   uint64_t bytes() const { return bytes_; }
   // So long ago all that the shard had was on disk.
   int64_t behind_s() const;
-  // Why it does not go on, for now or for good; empty: it does.
-  std::string problem() const;
+  // Why it does not go on, for now or for good; ok: it does.
+  Status problem() const;
   bool ended() const { return ended_; }  // for good
   // Nothing is added to the part while the lock is held.
   using Hold = std::unique_lock<std::mutex>;
@@ -64,10 +65,9 @@ class ShardBackup {
   static constexpr int kPatienceS = 20;  // the server notes each second how far it is
 
   void run();
-  Status give_up_if_due(const Status& status) const;
   Status follow();
   Status greet(RespClient& client);
-  Status take_copy(RespClient& client);
+  Status take_copy(RespClient& client, SyncReader& sync);
   Status take_log(RespClient& client, const Address& primary);
   Status add_log(std::string_view part);
   void make_writer();
@@ -85,16 +85,16 @@ class ShardBackup {
   int64_t measured_ns_ = 0;
   bool warned_of_clock_ = false;
   int64_t begun_ns_ = 0;
-  int64_t heard_ns_ = 0;  // anything of the shard's
-  int copies_ = 0;        // that were begun
+  Wait wait_;       // It is silent, because the main thread tells the problems of all shards.
+  int copies_ = 0;  // that were begun
   std::atomic<bool> stops_ = false, whole_ = false, ended_ = false;
   std::atomic<bool> failed_ = false;  // the destination has
   std::atomic<int64_t> clock_ms_ = 0;
   std::atomic<int64_t> caught_up_ns_ = 0;  // all that there was, was on disk
   std::atomic<uint64_t> bytes_ = 0;
   mutable std::mutex mutex_;
-  std::string problem_;  // guarded by mutex_
-  std::thread thread_;   // last: it uses all others
+  Status problem_;      // guarded by mutex_
+  std::thread thread_;  // last: it uses all others
 };
 
 }  // namespace holdfast

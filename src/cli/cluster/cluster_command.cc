@@ -5,7 +5,6 @@
 // what all of those know.
 
 #include <fmt/ranges.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -18,6 +17,7 @@
 #include "cli/cluster/local_processes.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
 #include "options/option_lists.h"
 
@@ -154,9 +154,7 @@ Status LocalCluster::serves() const {
 
 Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
                               const std::function<Status()>& check) const {
-  constexpr int kSeconds = 60, kLookMs = 50;
-  const int64_t deadline_ns = RealClock().mono_ns() + kSeconds * kNsPerSecond;
-  while (true) {
+  Status waited = Wait(what, {.seconds = 60, .max_pause_ms = 100}).until([&] {
     Status status;
     for (const LocalNode node : watched) {
       // Until its ready line, the node's port may be that of another cluster.
@@ -166,14 +164,10 @@ Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
       return Status::not_found(
           fmt::format("node {} ended: {}", node.name(), log.empty() ? "" : lines_of(log).back()));
     }
-    if (status.ok()) status = check();
-    if (status.ok()) return status;
-    if (RealClock().mono_ns() > deadline_ns) {
-      return Status::unavailable(fmt::format("waited {} s for {} ({}); see {}/*/log", kSeconds,
-                                             what, status.message(), directory_));
-    }
-    ::poll(nullptr, 0, kLookMs);
-  }
+    return status.ok() ? check() : status;
+  });
+  if (waited.code() != Code::kUnavailable) return waited;
+  return Status::unavailable(fmt::format("{}; see {}/*/log", waited.message(), directory_));
 }
 
 Status LocalCluster::load() {
@@ -237,8 +231,9 @@ Status LocalCluster::start() {
   }
   if (status.ok()) tell_ready();
   if (status.ok() || status.code() == Code::kUnavailable) return status;
-  processes_.end(started, SIGTERM);
+  const Status ended = processes_.end(started, SIGTERM);
   (void)write_text_file(settings_file(), before);  // a new one may be the cause
+  if (!ended.ok()) return {status.code(), status.message() + "; " + ended.message()};
   return {status.code(),
           status.message() + (started.size() > 1 ? "; the other nodes were stopped" : "")};
 }
@@ -315,8 +310,8 @@ Status LocalCluster::restart(LocalNode node) {
   Status status;
   if (processes_.pid(node) != 0) {
     status = wait_for("the others to do without " + name, {}, [&] { return can_stop(node); });
+    if (status.ok()) status = processes_.end({node}, SIGTERM);
     if (!status.ok()) return status;
-    processes_.end({node}, SIGTERM);
   }
   status = start_node(node);
   return status.ok() ? wait_for(name + " to work", {node}, [&] { return is_working(node); })
@@ -373,10 +368,7 @@ Status LocalCluster::run() {
   if (const Status loaded = load(); !loaded.ok()) return loaded;
   if (verb == "status") return status();
   if (verb == "grow") return grow();
-  if (verb == "stop") {
-    processes_.end(layout_.nodes(), SIGTERM);
-    return {};
-  }
+  if (verb == "stop") return processes_.end(layout_.nodes(), SIGTERM);
   if (verb == "restart" && command_.argument == "all") {
     for (const LocalNode node : layout_.nodes()) {
       say("{}", node.name());
@@ -393,8 +385,7 @@ Status LocalCluster::run() {
     return {};
   }
   if (processes_.pid(node.value()) == 0) return Status::invalid(node.value().name() + " is down");
-  processes_.end({node.value()}, SIGKILL);
-  return {};
+  return processes_.end({node.value()}, SIGKILL);
 }
 
 }  // namespace

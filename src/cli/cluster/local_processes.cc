@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,6 +16,7 @@
 #include "base/process.h"
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "cli/wait.h"
 #include "node/temporary_directory.h"
 
 namespace holdfast {
@@ -70,14 +70,24 @@ std::string LocalProcesses::file(LocalNode node, const char* name) const {
 }
 
 // A rolling upgrade begins with a released program, which refuses options that it does not know.
-bool LocalProcesses::has_port(std::string_view section) {
+Status LocalProcesses::read_reference() {
+  if (program_.empty() || !reference_.empty()) return {};
+  TemporaryDirectory scratch;
+  if (const Status created = scratch.create(); !created.ok()) return created;
+  const std::string path = scratch.path() + "/reference";
+  const Result<pid_t> child = spawn_detached({program_, "reference"}, path);
+  if (!child.ok()) return child.status();
+  const Status ended = Wait("the options of " + program_, {.max_pause_ms = 100}).until([&] {
+    if (::waitpid(child.value(), nullptr, WNOHANG) != 0) return Status();
+    return Status::unavailable("its command 'reference' has not ended");
+  });
+  if (!ended.ok()) ::kill(-child.value(), SIGKILL);  // It leads a process group.
+  if (ended.ok()) reference_ = text_of_file(path);
+  return ended;
+}
+
+bool LocalProcesses::has_port(std::string_view section) const {
   if (program_.empty()) return true;
-  if (TemporaryDirectory scratch; reference_.empty() && scratch.create().ok()) {
-    const std::string path = scratch.path() + "/reference";
-    const Result<pid_t> pid = spawn_detached({program_, "reference"}, path);
-    if (pid.ok()) ::waitpid(pid.value(), nullptr, 0);
-    reference_ = text_of_file(path);
-  }
   bool inside = false;
   for (const std::string_view line : lines_of(reference_)) {
     if (!line.empty() && line[0] >= 'a') inside = line == std::string(section) + ":";
@@ -88,6 +98,7 @@ bool LocalProcesses::has_port(std::string_view section) {
 
 Status LocalProcesses::start(LocalNode node, const LocalLayout& layout,
                              const std::vector<std::string>& settings) {
+  if (const Status read = read_reference(); !read.ok()) return read;
   std::error_code ignored;  // writing the configuration reports it
   std::filesystem::create_directories(file(node, ""), ignored);
   const std::string yaml = layout.configuration(
@@ -123,16 +134,19 @@ bool LocalProcesses::is_ready(LocalNode node) const {
          log(node).find("ready: resp=", own->second.log_bytes) != std::string::npos;
 }
 
-void LocalProcesses::end(const std::vector<LocalNode>& nodes, int signal) const {
-  constexpr int kLookMs = 20;
-  std::vector<pid_t> ending;
+Status LocalProcesses::end(const std::vector<LocalNode>& nodes, int signal) const {
+  std::vector<std::pair<LocalNode, pid_t>> ending;
   for (const LocalNode node : nodes) {
     const pid_t found = pid(node);
-    if (found > 0 && ::kill(found, signal) == 0) ending.push_back(found);
+    if (found > 0 && ::kill(found, signal) == 0) ending.emplace_back(node, found);
   }
-  for (const pid_t each : ending) {
-    while (!has_ended(each)) ::poll(nullptr, 0, kLookMs);
-  }
+  return Wait("the nodes to stop", {.seconds = 600, .max_pause_ms = 100}).until([&] {
+    std::erase_if(ending, [](const auto& each) { return has_ended(each.second); });
+    if (ending.empty()) return Status();
+    const auto& [node, running] = ending.front();
+    return Status::unavailable(fmt::format("{} (pid {}) is still running; see {}", node.name(),
+                                           running, file(node, "log")));
+  });
 }
 
 }  // namespace holdfast

@@ -32,7 +32,7 @@ class LocalProcesses {
   // Whether a node that start() has started has printed its ready line; true for any other.
   bool is_ready(LocalNode node) const;
   // Sends the signal to those that run, and waits until their ports and files are free.
-  void end(const std::vector<LocalNode>& nodes, int signal) const;
+  Status end(const std::vector<LocalNode>& nodes, int signal) const;
   std::string log(LocalNode node) const { return text_of_file(file(node, "log")); }
 
  private:
@@ -42,7 +42,8 @@ class LocalProcesses {
   };
 
   std::string file(LocalNode node, const char* name) const;
-  bool has_port(std::string_view section);
+  Status read_reference();
+  bool has_port(std::string_view section) const;
 
   const std::string directory_, program_;
   std::string reference_;  // the options of `program_`, once it has been asked

@@ -8,23 +8,56 @@
 namespace holdfast {
 
 void Backlog::add(DbKey key, int64_t now_ns) {
-  replaced(key, false);
-  const auto [at, is_new] = waiting_.insert(std::move(key));
+  loaded(key, false);
+  const auto [at, is_new] = waiting_.try_emplace(std::move(key));
   if (!is_new) return;
-  queue_.emplace_back(at, now_ns);
-  bytes_ += kOverheadBytes + at->name.size();
+  at->second = queue_.emplace(queue_.end(), &at->first, now_ns);
+  bytes_ += kOverheadBytes + at->first.name.size();
 }
 
-void Backlog::add(DbKey key, std::span<const std::string_view> command, int64_t now_ns) {
-  if (!in_step_.contains(key)) return add(std::move(key), now_ns);
+// A step that the copy includes is dropped, but its key is still taken, and so compared again.
+void Backlog::add(DbKey key, Step step, uint64_t offset, int64_t now_ns) {
+  const auto read = ahead_.find(key);
+  const bool may_be_included = read != ahead_.end() && offset <= read->second.last;
+  if (!is_in_step(key) || (may_be_included && offset > read->second.first)) {
+    return add(std::move(key), now_ns);
+  }
   if (replays_.empty()) first_replay_ns_ = now_ns;
-  replays_[key].emplace_back(command.begin(), command.end());
-  for (const std::string_view word : command) replay_bytes_ += kOverheadBytes + word.size();
+  std::vector<Step>& steps = replays_[key];
+  if (may_be_included) return;
+  for (const std::string& word : step.words) replay_bytes_ += kOverheadBytes + word.size();
+  steps.push_back(std::move(step));
 }
 
-void Backlog::replaced(const DbKey& key, bool in_step) {
-  if (in_step_.erase(key) > 0) replays_.erase(key);
-  if (in_step && !waiting_.contains(key) && !rests_.contains(key)) in_step_.insert(key);
+void Backlog::loaded(const DbKey& key, bool in_step) {
+  replays_.erase(key);
+  ahead_.erase(key);
+  in_step_.set(NameSet::hash_of(key.db, key.name), in_step && !waiting_.contains(key));
+}
+
+void Backlog::forget(const DbKey& key) {
+  loaded(key, false);
+  stop_waiting(key);
+}
+
+void Backlog::copied(const DbKey& key, const ReadOffsets& read) {
+  HF_ASSERT(read.first <= read.last && !replays_.contains(key));
+  loaded(key, true);
+  if (is_in_step(key)) ahead_[key] = read;
+}
+
+void Backlog::reached(size_t primary, uint64_t offset) {
+  std::erase_if(ahead_, [&](const auto& each) {
+    return each.second.primary == primary && each.second.last <= offset;
+  });
+}
+
+void Backlog::stop_waiting(const DbKey& key) {
+  const auto at = waiting_.find(key);
+  if (at == waiting_.end()) return;
+  bytes_ -= kOverheadBytes + key.name.size();
+  queue_.erase(at->second);
+  waiting_.erase(at);
 }
 
 void Backlog::end_rests() {
@@ -38,14 +71,14 @@ Backlog::Work Backlog::take(size_t max_keys, int64_t now_ns) {
     if (rest.until_ns <= now_ns && rest.changed_ns) add(key, *rest.changed_ns);
     return rest.until_ns <= now_ns;
   });
-  Work work{.copies = {}, .replays = std::exchange(replays_, {})};
+  Work work;
+  for (auto& [key, steps] : replays_) work.replays[key.db][key.name] = std::move(steps);
+  replays_.clear();
   replay_bytes_ = 0;
   for (size_t taken = 0; taken < max_keys && !queue_.empty(); ++taken) {
     const auto [at, since_ns] = queue_.front();
-    queue_.pop_front();
-    DbKey key = std::move(waiting_.extract(at).value());
-    HF_ASSERT(!in_step_.contains(key));
-    bytes_ -= kOverheadBytes + key.name.size();
+    DbKey key = *at;
+    stop_waiting(key);
     if (const auto rest = rests_.find(key); rest == rests_.end()) {
       work.copies[key.db].push_back(std::move(key.name));
     } else if (!rest->second.changed_ns) {

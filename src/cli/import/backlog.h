@@ -1,24 +1,28 @@
 // Backlog: what has changed at the source, and has yet to reach the target.
 //
-// A change only names its key, which is then read from the source as it is by now. So changes may
-// be named twice, or in any order, as they are by two nodes between which a key moves.
+// In general a change only names its key, which is then read from the source as it is by now. So
+// changes may be named twice, or in any order, as they are by two nodes between which a key moves.
 //
-// Large keys would cost too much that way. One that came with a snapshot is *in step*: the source's
-// commands are replayed on it, until one comes that cannot be. Any other *rests* after each copy.
+// A small change of a long value would cost too much that way. A key is *in step* if it is known
+// which commands of the replication stream its copy includes. The later ones are then replayed on
+// it, until one comes that cannot be. A large key that is not in step *rests* after each copy.
+//
+// Invariants:
+//   A key that is in step does not wait for a copy, and only such a key has steps to replay.
+//   Each key that is added comes out of take(), unless it has been read anew in between.
 //
 // Pure: it is told the time.
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
-#include <set>
-#include <span>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
+
+#include "cli/import/name_set.h"
 
 namespace holdfast {
 
@@ -29,20 +33,41 @@ struct DbKey {
   auto operator<=>(const DbKey&) const = default;
 };
 
+// Where a read lies in a primary's replication stream. It has seen all commands up to the offset
+// `first`, and none after `last`.
+struct ReadOffsets {
+  size_t primary = 0;
+  uint64_t first = 0, last = 0;
+};
+
 class Backlog {
  public:
   using Command = std::vector<std::string>;
+  // A command that reads and writes only one key. A move between lists becomes two steps with the
+  // same number: a pop, and a push whose last word is the element that the pop returns.
+  struct Step {
+    Command words;
+    uint64_t gives = 0, takes = 0;  // the number of a move, or 0
+  };
+  using Replays = std::map<std::string, std::vector<Step>>;  // by key
   struct Work {
     std::map<int, std::vector<std::string>> copies;  // keys, by database
-    std::map<DbKey, std::vector<Command>> replays;   // of other keys
+    std::map<int, Replays> replays;                  // of other keys
   };
+  // A shorter value costs no more to copy than a command costs to replay.
+  static constexpr size_t kMinInStepBytes = 256;
 
   void add(DbKey key, int64_t now_ns);
-  // The change is this command, which reads and writes only that key.
-  void add(DbKey key, std::span<const std::string_view> command, int64_t now_ns);
-  // The key was written whole, though not because it was taken from here. With `in_step`, the
-  // target has it as it was before all changes that are still to be added.
-  void replaced(const DbKey& key, bool in_step);
+  // The change is this step, whose command ends at `offset` in the stream of the key's primary.
+  void add(DbKey key, Step step, uint64_t offset, int64_t now_ns);
+  // The key was written from a snapshot. With `in_step`, the commands that follow are replayed.
+  void loaded(const DbKey& key, bool in_step);
+  // Forgets the changes of a key, because it is copied by a read that was sent after they arrived.
+  void forget(const DbKey& key);
+  // Puts a key in step after that copy, unless a change has been added since forget().
+  void copied(const DbKey& key, const ReadOffsets& read);
+  // All commands of this primary up to the offset have been added.
+  void reached(size_t primary, uint64_t offset);
   void rest(const DbKey& key, int64_t until_ns) { rests_[key].until_ns = until_ns; }
   void end_rests();
 
@@ -63,12 +88,19 @@ class Backlog {
     int64_t until_ns = 0;
     std::optional<int64_t> changed_ns;
   };
+  using Queue = std::list<std::pair<const DbKey*, int64_t>>;  // keys, and since when they wait
 
-  std::set<DbKey> waiting_;
-  std::deque<std::pair<std::set<DbKey>::iterator, int64_t>> queue_;  // those, and since when
+  bool is_in_step(const DbKey& key) const {
+    return in_step_.has(NameSet::hash_of(key.db, key.name));
+  }
+  void stop_waiting(const DbKey& key);
+
+  std::map<DbKey, Queue::iterator> waiting_;
+  Queue queue_;
   std::map<DbKey, Rest> rests_;
-  std::set<DbKey> in_step_;  // none of them is waiting
-  std::map<DbKey, std::vector<Command>> replays_;
+  NameSet in_step_;
+  std::map<DbKey, ReadOffsets> ahead_;  // keys in step whose copies are ahead of the stream
+  std::map<DbKey, std::vector<Step>> replays_;
   int64_t first_replay_ns_ = 0;
   size_t bytes_ = 0, replay_bytes_ = 0;
 };

@@ -1,8 +1,6 @@
 // See bulk_sender.h.
 #include "cli/import/bulk_sender.h"
 
-#include <poll.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -10,6 +8,7 @@
 #include "base/net/net.h"
 #include "base/text/parse_number.h"
 #include "cli/shard_finder.h"
+#include "cli/value_comparison.h"
 #include "node/info_reply.h"
 #include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
@@ -21,10 +20,7 @@ namespace {
 
 constexpr size_t kBatchBytes = 256 << 10;
 constexpr size_t kBatchCommands = 4096;  // whose answers fit into any socket's buffers
-constexpr int kPatienceS = 60;           // a server may have to wait for its device
 constexpr int kEvictionDelayMs = 50;
-constexpr int kPauseMs = 100;
-constexpr int kMostPauses = kPatienceS * 1000 / kPauseMs;
 
 // What a server has said to one command, or to a transaction.
 struct RunOutcome {
@@ -49,7 +45,17 @@ Result<RunOutcome> receive_outcome(RespClient& client, size_t commands) {
   if (!transaction) return RunOutcome{last};
   if (last.elements.size() != commands) return Status::unavailable("a transaction did not run");
   const auto failed = std::ranges::find_if(last.elements, &RespValue::error);
-  return RunOutcome{failed != last.elements.end() ? *failed : last.elements.back()};
+  return RunOutcome{failed != last.elements.end() ? *failed : last};
+}
+
+std::string transaction_request(std::span<const std::vector<std::string>> commands) {
+  std::string request;
+  if (commands.size() > 1) append_command(&request, {"MULTI"});
+  for (const std::vector<std::string>& words : commands) {
+    append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
+  }
+  if (commands.size() > 1) append_command(&request, {"EXEC"});
+  return request;
 }
 
 // A user who may not ask gets 0.
@@ -97,7 +103,8 @@ Result<BulkSender::Node*> BulkSender::node_at(const std::string& host, uint16_t 
   if (node != nullptr) return node.get();
   auto made = std::make_unique<Node>(credentials_);
   if (const Status connected = made->client.connect(host, port); !connected.ok()) return connected;
-  made->client.wait_up_to(kPatienceS);
+  made->client.wait_up_to(patience_s_);
+  made->client.expect_replies_of(kLargestElement);
   const Result<uint64_t> evicted = ask_evicted(made->client);
   if (!evicted.ok()) return evicted.status();
   made->evicted_before = evicted.value();
@@ -107,8 +114,9 @@ Result<BulkSender::Node*> BulkSender::node_at(const std::string& host, uint16_t 
   return node.get();
 }
 
-void BulkSender::put(Batch& batch, std::string_view bytes, std::string_view key) {
-  batch.commands.push_back({batch.bytes.size(), std::string(key)});
+void BulkSender::put(Batch& batch, std::string_view bytes, std::string_view key, size_t count) {
+  batch.commands.push_back({batch.bytes.size(), std::string(key), count});
+  batch.count += count;
   batch.bytes.append(bytes);
 }
 
@@ -127,13 +135,15 @@ Status BulkSender::select(uint64_t db) {
 Status BulkSender::select_at(Node& node) const {
   const std::vector<std::string> words = {"SELECT", std::to_string(db_)};
   Result<RespValue> answer = node.client.ask(words);
-  if (answer.ok() && answer.value().text.ends_with("in cluster mode")) {
+  if (answer.ok() && answer.value().status().code() == Code::kInvalid && db_ < kDbCount) {
     answer = node.client.ask({"CLIENT", "SETNAME", std::string(kGatewayName)});
     if (answer.ok() && !answer.value().error()) answer = node.client.ask(words);
   }
   if (!answer.ok() || !answer.value().error()) return answer.status();
-  return Status::unavailable("database " + words[1] + ": " + answer.value().text +
-                             "; import --db N loads one database into database 0");
+  const bool passes = answer.value().status().code() == Code::kUnavailable;
+  return {passes ? Code::kUnavailable : Code::kNotFound,
+          "database " + words[1] + ": " + answer.value().text +
+              "; import --db N loads one database into database 0"};
 }
 
 BulkSender::Node*& BulkSender::owner_of(std::string_view key) {
@@ -150,26 +160,33 @@ Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
   Status before = select(db);
   if (before.ok()) before = finish();
   if (!before.ok()) return before;
-  std::string request;
-  if (commands.size() > 1) append_command(&request, {"MULTI"});
-  for (const std::vector<std::string>& words : commands) {
-    append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
-  }
-  if (commands.size() > 1) append_command(&request, {"EXEC"});
+  const std::string request = transaction_request(commands);
   for (int tries = 0;; ++tries) {
     RespClient& client = node_of(key).client;
     if (const Status sent = client.send(request); !sent.ok()) return sent;
     const Result<RunOutcome> outcome = receive_outcome(client, commands.size());
     if (!outcome.ok()) return outcome.status();
     const RespValue& answer = outcome.value().answer;
-    if (!outcome.value().refused || keeps_order_ || tries == kMostPauses) return answer;
     const std::optional<Redirect> to = parse_redirect(answer.text);
-    if (!to && !is_passing(answer.text)) return answer;
+    if (!outcome.value().refused || keeps_order_ || (!to && !is_passing(answer.text))) {
+      (void)wait_.note({});  // A success only ends the wait.
+      return commands.size() > 1 && !answer.error() ? answer.elements.back() : answer;
+    }
     if (to && !to->asks) {
       if (const Result<Node*> node = redirect(to->address, key); !node.ok()) return node.status();
     }
-    if (tries > 0) ::poll(nullptr, 0, kPauseMs);
+    if (tries == 0) continue;
+    if (const Status waited = wait_.pause_after(answer.status()); !waited.ok()) return waited;
   }
+}
+
+Status BulkSender::add(uint64_t db, std::string_view key,
+                       std::span<const std::vector<std::string>> commands) {
+  HF_ASSERT(!commands.empty());
+  if (const Status selected = select(db); !selected.ok()) return selected;
+  Node& node = node_of(key);
+  put(node.made, transaction_request(commands), key, commands.size());
+  return send_if_full(node);
 }
 
 Status BulkSender::add(uint64_t db, std::span<const std::string_view> words) {
@@ -189,15 +206,15 @@ Status BulkSender::add_as_it_is(std::string_view command, std::string_view key) 
 
 Status BulkSender::send_if_full(Node& node) {
   const Batch& batch = node.made;
-  const bool full = batch.bytes.size() >= kBatchBytes || batch.commands.size() >= kBatchCommands;
+  const bool full = batch.bytes.size() >= kBatchBytes || batch.count >= kBatchCommands;
   return full ? send(node) : Status();
 }
 
 // The server works on this batch while the answers to the one before are read.
 Status BulkSender::send(Node& node) {
-  if (std::exchange(wants_pause_, false)) {
-    ::poll(nullptr, 0, kPauseMs);
-    ++pauses_;
+  if (!refusal_.ok()) {
+    const Status waited = wait_.pause_after(std::exchange(refusal_, {}));
+    if (!waited.ok()) return waited;
   }
   if (const Status sent = node.client.send(node.made.bytes); !sent.ok()) return sent;
   const Batch before = std::exchange(node.sent, std::exchange(node.made, {}));
@@ -210,29 +227,29 @@ Status BulkSender::take_answers(Node& node, const Batch& batch) {
     const size_t end =
         i + 1 < batch.commands.size() ? batch.commands[i + 1].begin : batch.bytes.size();
     const std::string_view bytes(batch.bytes.data() + command.begin, end - command.begin);
-    if (const Status taken = take_answer(node, bytes, command.key); !taken.ok()) return taken;
+    if (const Status taken = take_answer(node, bytes, command); !taken.ok()) return taken;
   }
   return {};
 }
 
-Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_view key) {
-  const Result<RespValue> answer = node.client.receive_reply();
-  if (!answer.ok()) return answer.status();
-  if (answer.value().error() && !keeps_order_) {
-    const std::string_view error = answer.value().text;
-    if (const std::optional<Redirect> to = parse_redirect(error); to && !to->asks) {
-      const Result<Node*> owner = redirect(to->address, key);
-      if (owner.ok()) put(owner.value()->made, bytes, key);
+Status BulkSender::take_answer(Node& node, std::string_view bytes, const Command& command) {
+  const Result<RunOutcome> outcome = receive_outcome(node.client, command.count);
+  if (!outcome.ok()) return outcome.status();
+  const RespValue& answer = outcome.value().answer;
+  if (outcome.value().refused && !keeps_order_) {
+    if (const std::optional<Redirect> to = parse_redirect(answer.text); to && !to->asks) {
+      const Result<Node*> owner = redirect(to->address, command.key);
+      if (owner.ok()) put(owner.value()->made, bytes, command.key, command.count);
       return owner.status();
     }
-    if (is_passing(error) && pauses_ < kMostPauses) {
-      wants_pause_ = true;
-      put(node.made, bytes, key);
+    if (is_passing(answer.text)) {
+      refusal_ = answer.status();
+      put(node.made, bytes, command.key, command.count);
       return {};
     }
   }
-  pauses_ = 0;
-  return on_answer_(key, answer.value());
+  wait_.extend();
+  return on_answer_(command.key, answer);
 }
 
 // "MOVED SLOT HOST:PORT"
@@ -282,7 +299,7 @@ Result<uint64_t> BulkSender::count_evicted() {
   if (const Status finished = finish(); !finished.ok()) return finished;
   // A server makes room a few milliseconds after a write, not before its reply. Its timer for that
   // is due when the PING arrives, so even a server that was stalled evicts before the next request.
-  ::poll(nullptr, 0, kEvictionDelayMs);
+  pause_ms(kEvictionDelayMs);
   uint64_t keys = 0;
   for (const auto& [address, node] : nodes_) {
     if (const Result<RespValue> pong = node->client.ask({"PING"}); !pong.ok()) return pong.status();
@@ -302,7 +319,7 @@ Status BulkSender::finish() {
       if (const Status sent = send(*node); !sent.ok()) return sent;
     }
   }
-  return {};
+  return wait_.note({});
 }
 
 }  // namespace holdfast

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/types.h"
+#include "cli/wait.h"
 #include "resp/protocol/resp_client.h"
 
 namespace holdfast {
@@ -26,8 +27,13 @@ class BulkSender {
   // What a server says to a command; an error ends it all.
   using OnAnswer = std::function<Status(std::string_view key, const RespValue& answer)>;
 
-  BulkSender(const ServerChoice& server, OnAnswer on_answer)
-      : server_(server), on_answer_(std::move(on_answer)) {}
+  static constexpr int kPatienceS = 60;  // A server may have to wait for its device.
+
+  // The user's `timeout_s` can shorten that patience.
+  BulkSender(const ServerChoice& server, int timeout_s, OnAnswer on_answer)
+      : server_(server),
+        patience_s_(request_limit_s(kPatienceS, timeout_s)),
+        on_answer_(std::move(on_answer)) {}
 
   Status connect();
   // The server must have no keys.
@@ -37,6 +43,9 @@ class BulkSender {
   Status add_as_it_is(std::string_view command, std::string_view key);
   // The command's second word is its key.
   Status add(uint64_t db, std::span<const std::string_view> words);
+  // Adds a transaction on one key. Its answer is the first error, or else that of EXEC. A single
+  // command goes without MULTI.
+  Status add(uint64_t db, std::string_view key, std::span<const std::vector<std::string>> commands);
   // Runs commands on one key behind all others, as a transaction, and waits for them. So they can
   // be sent again after a refusal, and still run once and in order. Returns the first error, or
   // else the answer to the last one.
@@ -54,10 +63,12 @@ class BulkSender {
   struct Command {
     size_t begin;  // in the batch
     std::string key;
+    size_t count;  // more than 1 for a transaction
   };
   struct Batch {
     std::string bytes;
     std::vector<Command> commands;
+    size_t count = 0;  // with those within transactions
   };
   struct Node {
     explicit Node(const Credentials& credentials) : client(credentials) {}
@@ -76,11 +87,12 @@ class BulkSender {
   Result<std::vector<Node*>> all_primaries();
   Status send(Node& node);
   Status take_answers(Node& node, const Batch& batch);
-  Status take_answer(Node& node, std::string_view bytes, std::string_view key);
-  static void put(Batch& batch, std::string_view bytes, std::string_view key);
+  Status take_answer(Node& node, std::string_view bytes, const Command& command);
+  static void put(Batch& batch, std::string_view bytes, std::string_view key, size_t count = 1);
   Status send_if_full(Node& node);
 
   const ServerChoice server_;
+  const int patience_s_;
   const OnAnswer on_answer_;
   Credentials credentials_;
   std::map<std::string, std::unique_ptr<Node>> nodes_;  // by address
@@ -89,8 +101,8 @@ class BulkSender {
   uint64_t db_ = 0;               // that all nodes have selected
   std::vector<Node*> primaries_;  // once they were needed
   bool keeps_order_ = false;
-  bool wants_pause_ = false;
-  int pauses_ = 0;  // since a server last did what it was asked for
+  Wait wait_{"the server to take writes", {.seconds = patience_s_, .max_pause_ms = 100}};
+  Status refusal_;  // of a command that is sent again after a pause
 };
 
 }  // namespace holdfast

@@ -7,42 +7,49 @@
 
 #include "base/clock.h"
 #include "resp/protocol/append_command.h"
-#include "resp/protocol/refusals.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kSnapshotWaitMs = 20;
 
+// Only a refusal that lasts shows that the source does not allow a command.
+Status as_not_allowed(const Status& status) {
+  const bool lasts = !status.ok() && status.code() != Code::kUnavailable;
+  return lasts ? Status::not_found(status.message()) : status;
+}
+
 }  // namespace
 
 Status ChangeFeed::replicate(const Address& primary) {
   if (const Status connected = client_.connect(primary); !connected.ok()) return connected;
-  stage_ = Stage::kAnswer;
+  replicates_ = true;
   heard_ns_ = drained_ns_ = RealClock().mono_ns();
   // With "eof" the source need not write a file. Valkey sends its newer forms only to a replica
   // that names its version, which Redis refuses.
   Result<RespValue> answer = client_.ask({"REPLCONF", "capa", "eof", "capa", "field-expiry"});
-  if (answer.ok() && answer.value().error()) return Status::not_found(answer.value().text);
+  if (answer.ok() && answer.value().error()) return as_not_allowed(answer.value().status());
   if (answer.ok()) answer = client_.ask({"REPLCONF", "version", "9.1.0"});
-  std::string request, line;
+  // Sentinels take each replica with a valid port, even the default of 0, for one of theirs, and a
+  // failover then waits for it. A source that refuses this is replicated all the same.
+  if (answer.ok()) answer = client_.ask({"REPLCONF", "listening-port", "-1"});
+  std::string request;
   append_command(&request, {"PSYNC", "?", "-1"});
   Status status = answer.ok() ? client_.send(request) : answer.status();
   while (status.ok() && unread().empty()) status = receive(kSnapshotWaitMs);
-  // A refusal comes at once, whereas a master may keep a replica waiting with empty lines.
-  while (status.ok() && line.empty() && unread().starts_with('-')) status = take_line(&line);
   if (!status.ok()) return Status::not_found(status.message());  // Some proxies just hang up.
-  if (line.empty()) return {};
-  line.erase(0, 1);
-  return {has_error_code(line, {"ERR", "NOPERM"}) ? Code::kNotFound : Code::kUnavailable, line};
+  // A refusal comes at once, whereas a master may keep a replica waiting with empty lines.
+  while (status.ok() && sync_.stage() == Stage::kAnswer && unread().starts_with('-')) {
+    status = read_line();
+  }
+  return as_not_allowed(status);
 }
 
 Status ChangeFeed::subscribe(const Address& primary) {
   if (const Status connected = client_.connect(primary); !connected.ok()) return connected;
   heard_ns_ = drained_ns_ = RealClock().mono_ns();
   const Result<RespValue> answer = client_.ask({"PSUBSCRIBE", std::string(kEventChannels)});
-  if (!answer.ok() || !answer.value().error()) return answer.status();
-  return Status::not_found(answer.value().text);
+  return answer.ok() ? as_not_allowed(answer.value().status()) : answer.status();
 }
 
 // A value larger than the buffer makes it twice as large, so that no byte is looked at too often.
@@ -67,29 +74,22 @@ Status ChangeFeed::receive(int wait_ms) {
   return Status::unavailable("it has been silent for " + std::to_string(kSilenceS) + " s");
 }
 
-// Leaves `line` empty if no whole line has arrived.
-Status ChangeFeed::take_line(std::string* line) {
-  while (unread().starts_with('\n')) ++taken_;
-  const size_t end = unread().find("\r\n");
-  if (end == std::string_view::npos) return receive(kSnapshotWaitMs);
-  *line = unread().substr(0, end);
-  taken_ += end + 2;
-  return {};
+// Waits briefly for more bytes if no whole line has arrived.
+Status ChangeFeed::read_line() {
+  std::string_view input = unread();
+  const std::string_view line = SyncReader::take_line(&input);
+  taken_ = buffer_.size() - input.size();
+  return line.empty() ? receive(kSnapshotWaitMs) : sync_.read_line(line);
 }
 
-// "+FULLRESYNC ID OFFSET"; "$LENGTH" or "$EOF:MARK"; the file; and the mark again, if there is one.
 Result<RdbFile::Found> ChangeFeed::read_snapshot(RdbFile& file) {
-  constexpr std::string_view kMarked = "$EOF:";
-  HF_ASSERT(stage_ != Stage::kEvents && stage_ != Stage::kCommands);
-  if (stage_ != Stage::kSnapshot) {
-    std::string line;
-    if (const Status taken = take_line(&line); !taken.ok()) return taken;
-    if (line.empty()) return RdbFile::Found::kNothing;
-    if (!line.starts_with(stage_ == Stage::kAnswer ? "+FULLRESYNC " : "$")) {
-      return Status::unavailable(line);
-    }
-    if (line.starts_with(kMarked)) mark_bytes_ = line.size() - kMarked.size();
-    stage_ = stage_ == Stage::kAnswer ? Stage::kLength : Stage::kSnapshot;
+  HF_ASSERT(replicates_);
+  if (sync_.stage() == Stage::kCommands) {
+    return Status::invalid("it sends no snapshot; add --scan to do without one");
+  }
+  if (awaits_snapshot()) {
+    // A master that has accepted PSYNC can still fail to fork, and may succeed the next time.
+    if (const Status read = read_line(); !read.ok()) return Status::unavailable(read.message());
     return RdbFile::Found::kNothing;
   }
   std::string_view input = unread();
@@ -100,22 +100,28 @@ Result<RdbFile::Found> ChangeFeed::read_snapshot(RdbFile& file) {
   }
   Status status = found.value() == RdbFile::Found::kNothing ? receive(kSnapshotWaitMs) : Status();
   if (found.value() != RdbFile::Found::kEnd) return status.ok() ? found : status;
-  while (status.ok() && unread().size() < mark_bytes_) status = receive(kSnapshotWaitMs);
+  sync_.skip_file();
+  while (status.ok() && sync_.stage() == Stage::kCopy) {
+    input = unread();
+    sync_.read_copy(&input);
+    taken_ = buffer_.size() - input.size();
+    if (sync_.stage() == Stage::kCopy) status = receive(kSnapshotWaitMs);
+  }
   if (!status.ok()) return status;
-  taken_ += mark_bytes_;
-  stage_ = Stage::kCommands;
   status = keep_alive();  // The master sends no command before the first acknowledgement.
   return status.ok() ? found : status;
 }
 
 Status ChangeFeed::read_changes(const TakeChange& take) {
-  if (stage_ != Stage::kEvents && stage_ != Stage::kCommands) return {};
+  if (replicates_ && sync_.stage() != Stage::kCommands) return {};
   constexpr int kMaxSteps = 16;  // Others get their turn even if the source is faster.
   const ParserLimits limits{.max_bulk_bytes = UINT32_MAX};
   std::vector<std::string_view> words;
   for (int steps = 0; steps < kMaxSteps;) {
     words.clear();
+    const size_t begin = taken_;
     const RequestParser::Outcome outcome = parser_.parse(buffer_, &taken_, &words, limits);
+    command_bytes_ += taken_ - begin;
     if (outcome == RequestParser::Outcome::kError) return Status::unavailable(parser_.error());
     if (outcome == RequestParser::Outcome::kCommand) {
       if (!take(replicates() ? Change::of_command(words, &db_) : Change::of_event(words), words)) {
@@ -133,11 +139,13 @@ Status ChangeFeed::read_changes(const TakeChange& take) {
   return {};
 }
 
-// While it loads a snapshot, a replica sends empty lines.
+// While it loads a snapshot, a replica sends empty lines. It sends nothing before that, because
+// Redis begins a snapshot only when a replica has been silent for repl-diskless-sync-delay.
 Status ChangeFeed::keep_alive() {
+  if (awaits_snapshot()) return {};
   std::string request;
-  if (stage_ == Stage::kEvents) append_command(&request, {"PING"});
-  if (stage_ == Stage::kCommands) append_command(&request, {"REPLCONF", "ACK", "0"});
+  if (!replicates_) append_command(&request, {"PING"});
+  if (sync_.stage() == Stage::kCommands) append_command(&request, {"REPLCONF", "ACK", "0"});
   return client_.send(request.empty() ? "\n" : request);
 }
 

@@ -37,26 +37,30 @@ class ChangeFeed {
   // Keeps the source from closing the connection. To be called about once a second.
   Status keep_alive();
 
-  bool replicates() const { return stage_ != Stage::kEvents; }
+  bool replicates() const { return replicates_; }
+  // The source has yet to send the first byte of its snapshot.
+  bool awaits_snapshot() const { return replicates_ && sync_.stage() < Stage::kCopy; }
+  // Where in the source's replication stream the command that was given last ends.
+  uint64_t offset() const { return sync_.offset() + command_bytes_; }
   uint64_t received_bytes() const { return received_bytes_; }
   // All changes that had arrived by this time have been given.
   int64_t drained_ns() const { return drained_ns_; }
 
  private:
-  enum class Stage : uint8_t { kEvents, kAnswer, kLength, kSnapshot, kCommands };
+  using Stage = SyncReader::Stage;
 
   Status receive(int wait_ms);
-  Status take_line(std::string* line);
+  Status read_line();
   std::string_view unread() const { return std::string_view(buffer_).substr(taken_); }
 
   RespClient client_;
-  Stage stage_ = Stage::kEvents;
+  bool replicates_ = false;
+  SyncReader sync_;
   std::string buffer_;
-  size_t taken_ = 0;       // of the buffer
-  size_t mark_bytes_ = 0;  // that follow the snapshot
-  RequestParser parser_;   // Events are arrays of strings, as commands are.
+  size_t taken_ = 0;      // of the buffer
+  RequestParser parser_;  // Events are arrays of strings, as commands are.
   int db_ = 0;
-  uint64_t received_bytes_ = 0;
+  uint64_t received_bytes_ = 0, command_bytes_ = 0;
   int64_t heard_ns_ = 0, drained_ns_ = 0;
 };
 

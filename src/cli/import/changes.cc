@@ -6,10 +6,12 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <set>
 #include <string>
 
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "options/option_lists.h"
 #include "resp/command_table.h"
 #include "server/all_commands.h"
 
@@ -39,12 +41,16 @@ Change Change::of_command(std::span<const std::string_view> words, int* db) {
   }
   if (is({"select"})) {
     (void)parse_number(words[1], db);
-  } else if (is({"del", "unlink", "sort", "georadius", "georadiusbymember", "eval", "evalsha"})) {
+  } else if (is({"del", "unlink", "eval", "evalsha"})) {
     add(1, words.size());
+  } else if (is({"sort", "georadius", "georadiusbymember"})) {
+    for (size_t i = 2; i < words.size(); ++i) {
+      if (lower_case(words[i]).starts_with("store")) add(i + 1, i + 1);
+    }
   } else if (is({"mset", "msetnx", "msetex", "json.mset"})) {
     add(name == "msetex" ? 2 : 1, words.size(), name == "json.mset" ? 3 : 2);
   } else if (is({"rename", "renamenx", "smove", "lmove", "rpoplpush"})) {
-    add(1, 2);
+    add(1, words.size() > 2 && words[1] == words[2] ? 1 : 2);
   } else if (is({"bitop", "xgroup", "copy"})) {
     add(2, 2);
   } else {
@@ -58,40 +64,42 @@ Change Change::of_command(std::span<const std::string_view> words, int* db) {
   change.is_vague = is({"eval", "evalsha", "pfdebug"}) ||
                     (name != "restore-asking" && all_commands().find(name) == nullptr);
   change.maybe_expiry = is({"del", "unlink", "hdel"});
-  // Commands on times of expiry are missing, because the key may have expired at the target first.
-  change.replayable = is({"rpush",
-                          "lpush",
-                          "rpushx",
-                          "lpushx",
-                          "lpop",
-                          "rpop",
-                          "lset",
-                          "lrem",
-                          "ltrim",
-                          "linsert",
-                          "sadd",
-                          "srem",
-                          "hset",
-                          "hmset",
-                          "hsetnx",
-                          "hincrby",
-                          "hdel",
-                          "zadd",
-                          "zincrby",
-                          "zrem",
-                          "zpopmin",
-                          "zremrangebyrank",
-                          "zremrangebyscore",
-                          "zremrangebylex",
-                          "zpopmax",
-                          "geoadd",
-                          "xadd",
-                          "xtrim",
-                          "xdel",
-                          "xack",
-                          "xclaim",
-                          "xgroup"});
   return change;
+}
+
+std::vector<Backlog::Step> Change::steps_of(std::span<const std::string_view> words,
+                                            uint64_t move) {
+  // These commands change a part of one key, and do the same whenever they run.
+  static const auto replayable = [] {
+    const auto names = kinds::split_words(
+        "pexpireat expireat persist append setrange setbit bitfield pfadd "
+        "rpush lpush rpushx lpushx lpop rpop lset lrem ltrim linsert sadd srem "
+        "hset hmset hsetnx hsetex hincrby hdel hpexpireat hpersist geoadd "
+        "zadd zincrby zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex "
+        "xadd xtrim xdel xdelex xack xackdel xclaim xgroup xsetid bf.add bf.madd bf.insert "
+        "json.set json.merge json.del json.forget json.clear json.toggle json.numincrby "
+        "json.nummultby json.strappend json.arrappend json.arrinsert json.arrpop json.arrtrim");
+    return std::set<std::string>(names.begin(), names.end());
+  }();
+  if (words.size() < 2) return {};
+  const std::string name = lower_case(words[0]);
+  const bool is_lmove = name == "lmove" && words.size() == 5;
+  const bool is_smove = name == "smove" && words.size() == 4;
+  const bool moves = is_lmove || is_smove || (name == "rpoplpush" && words.size() == 3);
+  if (moves && words[1] != words[2]) {
+    const std::string from(words[1]), to(words[2]), member(words.back());
+    if (is_smove) return {{.words = {"srem", from, member}}, {.words = {"sadd", to, member}}};
+    const bool from_left = is_lmove && equals_ignoring_case(words[3], "left");
+    const bool to_left = !is_lmove || equals_ignoring_case(words[4], "left");
+    return {{.words = {from_left ? "lpop" : "rpop", from}, .gives = move},
+            {.words = {to_left ? "lpush" : "rpush", to}, .takes = move}};
+  }
+  // PFCOUNT of one key stores its result in the value.
+  if (!moves && !replayable.contains(name) && (name != "pfcount" || words.size() > 2)) return {};
+  std::vector<Backlog::Step> steps(1);
+  steps[0].words.assign(words.begin(), words.end());
+  steps[0].words[0] = name;
+  return steps;
 }
 
 // "pmessage" PATTERN "__keyevent@DB__:EVENT" KEY

@@ -20,8 +20,12 @@ struct Change {
   static Change of_command(std::span<const std::string_view> words, int* db);
   static Change of_event(std::span<const std::string_view> words);
 
+  // Returns a step for each of the keys of this command, or none if it cannot be replayed. `move`
+  // is the number that it gets if it is a move between lists. The steps' names are in lower case.
+  static std::vector<Backlog::Step> steps_of(std::span<const std::string_view> words,
+                                             uint64_t move);
+
   std::vector<DbKey> keys;
-  bool replayable = false;    // The command does the same at the target, to its only key.
   bool maybe_expiry = false;  // The source makes such a change even if no client writes.
   bool flushes = false;       // Any key may have changed.
   bool is_vague = false;      // The command may have changed more keys than those.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text/quoted.h"
+#include "cli/wait.h"
 #include "resp/protocol/refusals.h"
 
 namespace holdfast {
@@ -57,7 +58,7 @@ Result<std::string> try_definition(RespClient& target, std::vector<std::string> 
   if (!answer.ok()) return answer.status();
   if (!answer.value().error()) return std::string();
   if (!invites_retry(answer.value().text)) return answer.value().text;
-  return Status::unavailable(command[0] + ": " + answer.value().text);
+  return with_context(command[0], answer.value().status());
 }
 
 }  // namespace
@@ -114,7 +115,8 @@ Result<RespValue> Definitions::list(RespClient& server, const Words& command) {
   Result<RespValue> answer = server.ask(command);
   if (!answer.ok() || !answer.value().error()) return answer;
   const std::string& error = answer.value().text;
-  if (invites_retry(error)) return Status::unavailable(command[0] + ": " + error);
+  const Status refusal = with_context(command[0], answer.value().status());
+  if (refusal.code() == Code::kUnavailable) return refusal;
   if (!error.starts_with(kUnknownPrefix)) {
     missing_.push_back("whatever " + command[0] + " would list, which is refused with " + error);
   }

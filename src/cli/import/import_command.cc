@@ -1,12 +1,15 @@
 // `holdfast import` from files: see import_command.h.
 
+#include <fcntl.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
 #include <filesystem>
-#include <fstream>
-#include <iostream>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -22,6 +25,7 @@
 #include "cli/import/import_report.h"
 #include "cli/server_url.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 #include "resp/protocol/parser.h"
 #include "script/functions.h"
 #include "store/effects/entry_text.h"
@@ -48,9 +52,10 @@ class Import {
  public:
   explicit Import(const ImportCommand& command)
       : command_(command),
-        sender_(command.server, [this](std::string_view key, const RespValue& answer) {
-          return answered(key, answer);
-        }) {}
+        sender_(command.server, command.live.timeout_s(),
+                [this](std::string_view key, const RespValue& answer) {
+                  return answered(key, answer);
+                }) {}
 
   Status run();
   const ImportReport& report() const { return report_; }
@@ -63,7 +68,7 @@ class Import {
 
  private:
   Status open(const std::string& path, bool last);
-  bool read_more();
+  Result<bool> read_more();
   Status take_file(bool last);
   Status take_keys(bool last);
   Status keep_order();
@@ -90,8 +95,8 @@ class Import {
   mutable RealClock clock_;
   const int64_t begun_ns_ = clock_.mono_ns();
   ProgressLine progress_;
-  std::ifstream opened_;
-  std::istream* in_ = &std::cin;
+  std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened_{nullptr, std::fclose};
+  int fd_ = STDIN_FILENO;
   uint64_t size_ = 0;  // 0: not known
   RdbFile file_;
   std::string buffer_;
@@ -112,26 +117,41 @@ Status Import::open(const std::string& path, bool last) {
   path_ = path;
   buffer_.clear();
   taken_ = 0;
-  in_ = &std::cin;
+  fd_ = STDIN_FILENO;
   if (path == "-") return {};
-  opened_ = std::ifstream(path, std::ios::binary);
-  if (!opened_) return Status::from_errno("open " + path, errno);
+  // Without O_NONBLOCK, this would wait in silence for the writer of a named pipe.
+  fd_ = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (fd_ < 0) return Status::from_errno("open " + path, errno);
+  opened_.reset(::fdopen(fd_, "r"));
   std::error_code error;
   const auto size = std::filesystem::file_size(path, error);
   size_ = error ? 0 : read_ + size;
-  in_ = &opened_;
   left_ = last ? command_.log_bytes : UINT64_MAX;
   return {};
 }
 
 // A value larger than the buffer makes it twice as large, so that no byte is looked at too often.
-bool Import::read_more() {
+// Returns false at the end of the file.
+Result<bool> Import::read_more() {
+  constexpr int kPollMs = 500;
   buffer_.erase(0, std::exchange(taken_, 0));
   const size_t before = buffer_.size();
   const size_t more = std::min<uint64_t>(left_, std::max(kReadBytes, before));
   buffer_.resize(before + more);
-  in_->read(buffer_.data() + before, static_cast<std::streamsize>(more));
-  const auto got = static_cast<size_t>(in_->gcount());
+  Wait wait("more input", {.seconds = command_.live.timeout_s()});
+  size_t got = 0;
+  while (got < more) {
+    pollfd input{.fd = fd_, .events = POLLIN, .revents = 0};
+    const bool has_input = ::poll(&input, 1, kPollMs) > 0;
+    const Status waited = wait.note(
+        has_input ? Status() : Status::unavailable("nothing is sent, and the input is still open"));
+    if (!waited.ok()) return waited;
+    if (!has_input) continue;
+    const ssize_t bytes = ::read(fd_, buffer_.data() + before + got, more - got);
+    if (bytes < 0) return Status::from_errno("read", errno);
+    if (bytes == 0) break;
+    got += static_cast<size_t>(bytes);
+  }
   buffer_.resize(before + got);
   read_ += got;
   left_ -= got;
@@ -179,13 +199,13 @@ Status Import::run() {
 
 Status Import::take_file(bool last) {
   file_ = {};
-  read_more();
+  if (const Result<bool> more = read_more(); !more.ok()) return more.status();
   if (RdbFile::begins(buffer_)) {
     if (const Status taken = take_keys(last); !taken.ok()) return taken;
     // Redis, too, looks at nothing behind the end of a dump: tools add line feeds.
     if (!file_.is_base()) return {};
-    if (taken_ == buffer_.size()) read_more();
-    return taken_ == buffer_.size() ? Status() : take_commands(last);
+    const Result<bool> more = taken_ == buffer_.size() ? read_more() : true;
+    return more.ok() && more.value() ? take_commands(last) : more.status();
   }
   // An increment may be empty.
   if (buffer_.starts_with('*') || buffer_.starts_with('#') || (in_order_ && buffer_.empty())) {
@@ -203,7 +223,9 @@ Status Import::take_keys(bool last) {
     report_.foreign_indexes = report_.foreign_indexes || file_.has_foreign_indexes();
     if (found.value() == RdbFile::Found::kEnd) return put_definitions();
     if (found.value() == RdbFile::Found::kNothing) {
-      if (!read_more()) return Status::corrupt("the file ends too early: a part of it is missing");
+      const Result<bool> more = read_more();
+      if (!more.ok()) return more.status();
+      if (!more.value()) return Status::corrupt("the file ends too early: a part of it is missing");
       continue;
     }
     Status taken;
@@ -246,7 +268,9 @@ Status Import::take_commands(bool last) {
     if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser.error());
     if (outcome == RequestParser::Outcome::kIncomplete) {
       parser.reset();
-      if (read_more()) continue;
+      const Result<bool> more = read_more();
+      if (!more.ok()) return more.status();
+      if (more.value()) continue;
       report_.cut_off = buffer_.size();
       return last || report_.cut_off == 0
                  ? Status()

@@ -4,6 +4,7 @@
 
 #include "cli/arguments.h"
 #include "cli/grammar.h"
+#include "cli/quantities.h"
 #include "cli/server_url.h"
 
 namespace holdfast {
@@ -38,20 +39,18 @@ void add_import_sources(CLI::App& import, ImportCommand& out) {
 }
 
 void add_live_options(CLI::App& import, LiveImportOptions& out) {
-  const auto has_unit = [](const std::string& bytes) {
-    return bytes.size() < 4 && bytes != "0" ? "give a size with its unit, as in 64mb" : "";
-  };
   import.add_flag("--follow", out.follow, "Keep copying changes; Ctrl-C then finishes the import");
   import.add_flag("--exact", out.exact, "Overwrite or delete whatever the target has already");
   import.add_flag("--scan", out.scan, "Scan the source even if it could be replicated");
   import.add_flag("--trust-events", out.trust_events,
                   "The source sends all keyspace events, so the last step can be short");
-  import
-      .add_option("--rate", out.bytes_per_second, "Read at most this much a second; 0 is no limit")
-      ->transform(CLI::AsSizeValue(false))
-      ->type_name("SIZE")
-      ->check(has_unit)
+  add_rate(import, out.bytes_per_second, "Read at most this much a second; 0 is no limit")
       ->default_str("64mb");
+  import.add_option("--exclude", out.excluded, "Leave out the keys that match; may be repeated")
+      ->type_name("PATTERN")
+      ->allow_extra_args(false)
+      ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll)
+      ->check(is_given);
   import.add_option("--master", out.master, "The master's name, if the URL is that of a Sentinel")
       ->type_name("NAME")
       ->check(is_given);
@@ -67,6 +66,11 @@ void describe_import(CLI::App& app, ImportCommand& out) {
   add_server(*import, "The target's host", out.server);
   import->add_option("--db", out.db, "Load only this database, into database 0")
       ->type_name("N")
+      ->check(CLI::Range(0, INT32_MAX));
+  import
+      ->add_option("--timeout", out.live.timeout,
+                   "How long to wait for a server: 600, or with --follow 0, which is no limit")
+      ->type_name("SECONDS")
       ->check(CLI::Range(0, INT32_MAX));
   import->option_defaults()->group(kOfUrl);
   add_live_options(*import, out.live);

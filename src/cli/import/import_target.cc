@@ -10,6 +10,7 @@
 #include "base/text/quoted.h"
 #include "cli/key_scan.h"
 #include "cli/value_comparison.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
 #include "resp/protocol/refusals.h"
 
@@ -41,18 +42,22 @@ void KeyTotals::add(std::string_view info, int db) {
   expiring += figure("expires=");
 }
 
+void KeyTotals::subtract(const RespValue& time_left) {
+  constexpr int64_t kNoSuchKey = -2;
+  if (time_left.number != kNoSuchKey && keys > 0) --keys;
+  if (time_left.number >= 0 && expiring > 0) --expiring;
+}
+
 Status ImportTarget::connect() {
-  constexpr int kLongestWriteS = 60;  // A server may have to wait for its device.
   held_.clear();
   held_bytes_ = 0;
   taken_.clear();
   reserved_.reset();
-  ledger_ = {};
   primary_ = finder_.at_primary(server_);
   auto client = connect_to(primary_);
   if (!client.ok()) return client.status();
   client_ = std::move(client.value());
-  client_->wait_up_to(kLongestWriteS);
+  client_->wait_up_to(request_limit_s(BulkSender::kPatienceS, timeout_s_));
   client_->expect_replies_of(kLargestElement);
   selected_ = 0;
   const Result<RespValue> info = client_->ask_ok({"INFO"});
@@ -61,8 +66,8 @@ Status ImportTarget::connect() {
       info_field(info.value().text, "holdfast_role") != "gateway") {
     return Status::invalid("the target is one node of a cluster; give the port of a gateway");
   }
-  sender_.emplace(primary_, [this](std::string_view key, const RespValue& answer) {
-    return note_write(key, answer);
+  sender_.emplace(primary_, timeout_s_, [this](std::string_view key, const RespValue& answer) {
+    return take_answer_ ? take_answer_(key, answer) : note_write(key, answer);
   });
   return sender_->connect();
 }
@@ -98,6 +103,23 @@ Result<KeyTotals> ImportTarget::count_totals() {
   return totals;
 }
 
+Status ImportTarget::scan(const TakeKeysOf& take) {
+  constexpr size_t kKeysAtOnce = 1000;
+  const auto counts = count_keys();
+  if (!counts.ok()) return counts.status();
+  for (const auto& each : counts.value()) {
+    const int db = each.first;
+    if (const Status ready = client(db).status(); !ready.ok()) return ready;
+    const Status scanned = scan_keys(*client_, kKeysAtOnce, [&](std::vector<std::string> keys) {
+      std::erase(keys, kImportMarker);
+      const Status taken = take(db, keys);
+      return taken.ok() ? client(db).status() : taken;
+    });
+    if (!scanned.ok()) return scanned;
+  }
+  return {};
+}
+
 // --- the marker ---
 
 Result<RespValue> ImportTarget::ask_marker(const char* command,
@@ -121,8 +143,14 @@ Status ImportTarget::set_marker(const std::string& value) {
       .status();
 }
 
+Status ImportTarget::update_marker(const std::string& value) {
+  const Status set = ask_marker("LSET", {"0", value}).status();
+  return set.code() == Code::kInvalid ? Status() : set;
+}
+
 Status ImportTarget::load_ledger() {
   constexpr size_t kPagesAtOnce = 256;
+  ledger_ = {};
   const Result<RespValue> announced = ask_marker("LINDEX", {"1"});
   if (!announced.ok()) return announced.status();
   earlier_writes_ = FirstWrite::read_all(announced.value().text);
@@ -153,7 +181,9 @@ Status ImportTarget::adopt_earlier_writes() {
 Status ImportTarget::announce(const std::string& first_writes) {
   if (!std::exchange(has_announced_, !first_writes.empty()) && !has_announced_) return {};
   const Status set = ask_marker("LSET", {"1", first_writes}).status();
-  return set.message().ends_with("no such key") ? Status::stale(kMarkerIsLost) : set;
+  if (set.code() != Code::kInvalid) return set;
+  const Result<std::string> head = marker();
+  return head.ok() && head.value().empty() ? Status::unavailable(kMarkerIsLost) : set;
 }
 
 Status ImportTarget::append_pages(std::string_view records) {
@@ -161,7 +191,7 @@ Status ImportTarget::append_pages(std::string_view records) {
     const Result<RespValue> length =
         ask_marker("RPUSHX", {std::string(records.substr(at, Ledger::kPageBytes))});
     if (!length.ok()) return length.status();
-    if (length.value().number == 0) return Status::stale(kMarkerIsLost);
+    if (length.value().number == 0) return Status::unavailable(kMarkerIsLost);
   }
   return {};
 }
@@ -315,6 +345,19 @@ Result<bool> ImportTarget::run(const DbKey& key, std::span<const Backlog::Comman
   return true;
 }
 
+Status ImportTarget::run_each(int db, const Transactions& transactions, BulkSender::OnAnswer take) {
+  Status status = flush();
+  take_answer_ = std::move(take);
+  for (const auto& [key, commands] : transactions) {
+    if (!status.ok()) break;
+    HF_ASSERT(has_brought(db, key));
+    status = sender_->add(databases_.at_target(db), key, commands);
+  }
+  if (status.ok()) status = sender_->finish();
+  take_answer_ = nullptr;
+  return status;
+}
+
 Status ImportTarget::select(int db) {
   db = databases_.at_target(db);
   return std::exchange(selected_, db) == db ? Status() : select_database(*client_, db);
@@ -329,14 +372,17 @@ Result<RespClient*> ImportTarget::client(int db) {
 
 // A value that is refused does not stop the others; the last comparison finds its key.
 Status ImportTarget::note_answer(std::string_view key, const RespValue& answer) {
-  constexpr size_t kMaxRefusals = 1000;
   if (!answer.error()) return {};
   if (!has_error_code(answer.text, {"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP"})) {
-    return Status::unavailable("the target refused " + quoted(key, kQuotedBytes) + ": " +
-                               answer.text);
+    return with_context("the target refused " + quoted(key, kQuotedBytes), answer.status());
   }
-  if (refusals_.size() < kMaxRefusals) refusals_[std::string(key)] = answer.text;
+  note_refusal(key, "refused with " + answer.text);
   return {};
+}
+
+void ImportTarget::note_refusal(std::string_view key, std::string why) {
+  constexpr size_t kMaxRefusals = 1000;
+  if (refusals_.size() < kMaxRefusals) refusals_[std::string(key)] = std::move(why);
 }
 
 std::string ImportTarget::refusal_of(const std::string& key) const {

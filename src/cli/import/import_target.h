@@ -11,6 +11,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -47,14 +48,23 @@ struct KeyTotals {
 
   // Adds the figures of that database in a text of INFO.
   void add(std::string_view info, int db);
+  // Takes a key out of the figures, by its answer to PTTL.
+  void subtract(const RespValue& time_left);
 };
 
 class ImportTarget {
  public:
+  using Transactions = std::map<std::string, std::vector<Backlog::Command>>;  // by key
+  using TakeKeysOf = std::function<Status(int db, const std::vector<std::string>& keys)>;
+
   // With `exact`, the import may also overwrite and delete what it has not brought.
   ImportTarget(const ServerChoice& server, const Credentials& credentials, DatabaseChoice databases,
-               bool exact)
-      : server_(server), finder_(server, credentials), databases_(databases), exact_(exact) {}
+               bool exact, int timeout_s)
+      : server_(server),
+        finder_(server, credentials),
+        databases_(databases),
+        exact_(exact),
+        timeout_s_(timeout_s) {}
 
   Status connect();
   // Where connect() has found the target.
@@ -63,16 +73,20 @@ class ImportTarget {
   // The number of keys in each database that is imported.
   Result<std::map<int, uint64_t>> count_keys();
   Result<KeyTotals> count_totals();
+  // Gives `take` all keys of those databases, but for the marker. `take` may use the target.
+  Status scan(const TakeKeysOf& take);
   // The number of keys that it has evicted since it started.
   Result<uint64_t> count_evicted();
   // The marker's first element, which is empty if there is none.
   Result<std::string> marker();
   // An empty value deletes the marker.
   Status set_marker(const std::string& value);
+  // Unlike set_marker(), this never brings back a marker that was deleted.
+  Status update_marker(const std::string& value);
   // Deletes the marker, and those that imports of single databases have left.
   Status delete_markers();
 
-  // Reads the ledger. It comes after set_marker(), and before any write.
+  // Reads the ledger. It needs the marker, and comes before any write.
   Status load_ledger();
   bool has_brought(int db, std::string_view name) const { return ledger_.has(db, name); }
   bool may_overwrite(int db, std::string_view name) const {
@@ -91,10 +105,14 @@ class ImportTarget {
   // Runs commands on a key behind all others. False: the target has refused one, or the import has
   // not brought the key.
   Result<bool> run(const DbKey& key, std::span<const Backlog::Command> commands);
+  // Runs a transaction on each of these keys, which the import has brought, behind all other
+  // commands. `take` gets the answers of BulkSender::add().
+  Status run_each(int db, const Transactions& transactions, BulkSender::OnAnswer take);
   // A connection for other commands, behind all that were put.
   Result<RespClient*> client(int db);
-  // Why the target has refused a key; empty if that is not known.
+  // Why a key could not be copied; empty if that is not known.
   std::string refusal_of(const std::string& key) const;
+  void note_refusal(std::string_view key, std::string why);
 
  private:
   Result<std::string> read_info();
@@ -114,6 +132,7 @@ class ImportTarget {
   ShardFinder finder_;  // The finder remembers a group's members, in case the given one fails.
   const DatabaseChoice databases_;
   const bool exact_;
+  const int timeout_s_;
   Ledger ledger_;
   std::vector<FirstWrite> earlier_writes_;  // that an interrupted import has announced
   bool has_announced_ = false;              // The marker's second element may not be empty.
@@ -123,6 +142,7 @@ class ImportTarget {
   std::vector<std::string> taken_;  // keys whose first writes have failed because they exist
   std::optional<DbKey> reserved_;   // a key that has an empty string until its first piece comes
   std::optional<BulkSender> sender_;
+  BulkSender::OnAnswer take_answer_;  // during run_each()
   std::unique_ptr<RespClient> client_;
   int selected_ = 0;
   std::map<std::string, std::string> refusals_;  // of the first keys

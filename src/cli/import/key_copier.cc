@@ -12,9 +12,9 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kPieceBytes = 1 << 20;  // A larger value goes in pieces.
-// Only DUMP keeps all that a stream's consumer groups know, so a stream may be larger.
-constexpr uint64_t kWholeStreamBytes = 16 << 20;
+// Only DUMP keeps all that a stream's consumer groups know, and only DUMP can put a busy key in
+// step. For those purposes, a value may be larger than a piece.
+constexpr uint64_t kWholeValueBytes = 16 << 20;
 constexpr uint64_t kDumpsBytes = 4 << 20;  // that are asked for at once
 constexpr uint64_t kPieceElements = 8192;
 constexpr int64_t kRestFactor = 3;  // A busy large key takes at most a quarter of the time.
@@ -64,8 +64,7 @@ Status KeyCopier::copy(int db, std::span<const std::string> keys, bool whole_str
     if (end > first) {
       status = copy_whole(db, keys.subspan(first, end - first));
     } else {
-      const uint64_t max_bytes = whole_streams ? kLargestElement / 2 : kWholeStreamBytes;
-      status = copy_large({db, keys[end]}, sizes.value()[end] <= max_bytes);
+      status = copy_large({db, keys[end]}, sizes.value()[end], whole_streams);
       ++end;
     }
   }
@@ -110,44 +109,80 @@ Status KeyCopier::copy_whole(int db, std::span<const std::string> keys) {
     reads.push_back(read_expiry(key));
     reads.push_back({"DUMP", key});
   }
-  const Result<std::vector<RespValue>> answers = read(db, reads);
+  SourceNodes::Offsets offsets;
+  const Result<std::vector<RespValue>> answers = source_.read(db, reads, &offsets);
   Status status = answers.status();
   std::vector<std::string_view> words;
+  uint64_t bytes = 0;
+  // The backlog must learn of these copies before on_read_() adds newer changes to it.
   for (size_t i = 0; status.ok() && i < keys.size(); ++i) {
+    const RespValue& dump = answers.value()[2 * i + 1];
+    bytes += kBytesOfElement + bytes_of_reply(dump);
+    if (dump.error()) continue;
+    const DbKey key{db, keys[i]};
+    backlog_.forget(key);
+    claimed_.erase(key);
+    const auto &first = offsets[2 * i], &last = offsets[2 * i + 1];
+    if (first && last && dump.text.size() >= Backlog::kMinInStepBytes) {
+      backlog_.copied(key, {first->primary, first->first, last->last});
+    }
     const std::string expiry = std::to_string(expiry_of(answers.value()[2 * i]));
-    const std::string& payload = answers.value()[2 * i + 1].text;
-    words = {"RESTORE", keys[i], expiry, payload, "ABSTTL", "REPLACE"};
-    if (payload.empty()) words = {"UNLINK", keys[i]};
+    words = {"RESTORE", keys[i], expiry, dump.text, "ABSTTL", "REPLACE"};
+    if (dump.text.empty()) words = {"UNLINK", keys[i]};
     status = target_.put(db, words);
   }
-  return status;
+  for (size_t i = 0; status.ok() && i < keys.size(); ++i) {
+    const RespValue& dump = answers.value()[2 * i + 1];
+    if (!dump.error()) continue;
+    const Result<bool> copied = copy_in_pieces({db, keys[i]});
+    if (!copied.ok()) return copied.status();
+    if (!copied.value()) target_.note_refusal(keys[i], "the source cannot DUMP it: " + dump.text);
+  }
+  return status.ok() ? on_read_(bytes) : status;
 }
 
 // --- large values ---
 
-Status KeyCopier::copy_large(const DbKey& key, bool whole_stream) {
+Status KeyCopier::copy_large(const DbKey& key, uint64_t bytes, bool whole_stream) {
   RealClock clock;
   const int64_t begun_ns = clock.mono_ns();
+  const auto type = read(key.db, std::vector<Words>{{"TYPE", key.name}});
+  if (!type.ok()) return type.status();
+  const bool goes_whole = type.value().front().text == "stream"
+                              ? bytes <= (whole_stream ? kLargestElement / 2 : kWholeValueBytes)
+                              : bytes <= kWholeValueBytes && source_.owner_of(key.name).stream;
+  const Result<bool> copied = goes_whole ? false : copy_in_pieces(key);
+  if (!copied.ok()) return copied.status();
+  const Status status = copied.value() ? Status() : copy_whole(key.db, {&key.name, 1});
+  backlog_.rest(key, clock.mono_ns() + kRestFactor * (clock.mono_ns() - begun_ns));
+  return status;
+}
+
+// Returns false if the key's type cannot be read in pieces. The key ends up in step only if no
+// command has changed it during the copy.
+Result<bool> KeyCopier::copy_in_pieces(const DbKey& key) {
+  backlog_.forget(key);
   Large large{.key = key, .type = {}};
   const Result<RespValue> type = read_part(large, {"TYPE", key.name});
   if (!type.ok()) return type.status();
   large.type = type.value().text;
-  Status status;
-  if (length_command(large.type) == nullptr || (large.type == "stream" && whole_stream)) {
-    status = copy_whole(key.db, {&key.name, 1});
-  } else {
-    const Result<bool> cleared = target_.clear(key);
-    status = cleared.status();
-    large.failed = cleared.ok() && !cleared.value();
-    while (status.ok() && !large.ended && !large.failed) status = copy_piece(large);
-    if (status.ok() && large.type == "stream") status = copy_groups(large);
-    const Result<RespValue> expiry = status.ok() ? read_part(large, read_expiry(key.name)) : status;
-    if (!expiry.ok()) return expiry.status();
-    const int64_t at_ms = expiry_of(expiry.value());
-    if (at_ms != 0) status = put(large, {{"PEXPIREAT", key.name, std::to_string(at_ms)}});
+  if (length_command(large.type) == nullptr) return false;
+  const Result<bool> cleared = target_.clear(key);
+  Status status = cleared.status();
+  large.failed = cleared.ok() && !cleared.value();
+  while (status.ok() && !large.ended && !large.failed) status = copy_piece(large);
+  if (status.ok() && large.type == "stream") status = copy_groups(large);
+  SourceNodes::Offsets offsets;
+  const Words last_read = read_expiry(key.name);
+  const auto expiry = status.ok() ? source_.read(key.db, {&last_read, 1}, &offsets) : status;
+  if (!expiry.ok()) return expiry.status();
+  const int64_t at_ms = expiry_of(expiry.value().front());
+  if (at_ms != 0) status = put(large, {{"PEXPIREAT", key.name, std::to_string(at_ms)}});
+  if (!status.ok()) return status;
+  if (const auto& end = offsets.front(); end && !large.failed) {
+    backlog_.copied(key, {end->primary, 0, end->last});
   }
-  backlog_.rest(key, clock.mono_ns() + kRestFactor * (clock.mono_ns() - begun_ns));
-  return status;
+  return true;
 }
 
 Result<RespValue> KeyCopier::read_part(Large& large, const Words& words) {
@@ -272,10 +307,12 @@ Status KeyCopier::copy_pending(Large& large, const std::string& group) {
     Piece piece;
     for (const RespValue& entry : pending.value().elements) {
       const std::string &id = entry.elements.at(0).text, &owner = entry.elements.at(1).text;
-      piece.push_back(
-          {"XCLAIM", key, group, owner.empty() ? std::string(kStreamNobody) : owner, "0", id,
-           "IDLE", std::to_string(std::max<int64_t>(entry.elements.at(2).number, 0)), "RETRYCOUNT",
-           std::to_string(entry.elements.at(3).number), "FORCE", "JUSTID"});
+      const int64_t idle_ms = entry.elements.at(2).number;
+      const bool released = owner.empty() && idle_ms < 0;  // XPENDING does not tell their order.
+      piece.push_back({"XCLAIM", key, group, released ? std::string(kStreamNobody) : owner, "0", id,
+                       released ? "TIME" : "IDLE", std::to_string(std::max<int64_t>(idle_ms, 0)),
+                       "RETRYCOUNT", std::to_string(entry.elements.at(3).number), "FORCE",
+                       "JUSTID"});
       from = next_stream_id(id);
     }
     if (const Status claimed = put(large, piece); !claimed.ok()) return claimed;

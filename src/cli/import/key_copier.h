@@ -3,10 +3,13 @@
 // source nor fills the memory here.
 //
 // A key that changes meanwhile may arrive torn. Its change then asks for another copy.
+//
+// On a key that is in step (backlog.h), it replays the source's commands instead.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,8 +33,16 @@ class KeyCopier {
   // The last writes may still be on their way: see ImportTarget::flush(). With `whole_streams`,
   // even a large stream goes by DUMP, which alone keeps pending entries that were deleted.
   Status copy(int db, std::span<const std::string> keys, bool whole_streams = false);
+  // Uses up the steps, and puts the keys that need a copy after all into the backlog. Returns the
+  // keys that are large. REQUIRES: the target has been flushed.
+  Result<std::set<std::string>> replay(int db, Backlog::Replays& replays);
+  // Corrects how many entries each consumer group has read, and so its lag. Redis 7.0 does not
+  // replicate that count. REQUIRES: the target has been flushed.
+  Status copy_read_counts();
 
  private:
+  static constexpr uint64_t kPieceBytes = 1 << 20;  // A larger value goes in pieces.
+
   using Words = SourceNodes::Words;
   using Piece = std::vector<Words>;
   // A large value on its way.
@@ -49,7 +60,8 @@ class KeyCopier {
   Words read_expiry(const std::string& key) const;
   int64_t expiry_of(const RespValue& answer) const;
   Status copy_whole(int db, std::span<const std::string> keys);
-  Status copy_large(const DbKey& key, bool whole_stream);
+  Status copy_large(const DbKey& key, uint64_t bytes, bool whole_stream);
+  Result<bool> copy_in_pieces(const DbKey& key);
   Result<RespValue> read_part(Large& large, const Words& words);
   Status put(Large& large, const Piece& piece);
   Status copy_piece(Large& large);
@@ -61,6 +73,7 @@ class KeyCopier {
   ImportTarget& target_;
   Backlog& backlog_;
   const OnRead on_read_;
+  std::set<DbKey> claimed_;  // streams on which XCLAIM was replayed
   bool has_sizes_ = false, has_times_ = false, has_field_times_ = false;
 };
 

@@ -10,7 +10,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
+
+#include "cli/import/name_set.h"
 
 namespace holdfast {
 
@@ -34,17 +35,13 @@ class Ledger {
   std::string take_all();
 
  private:
-  static constexpr int kBucketBits = 16;
   static constexpr uint64_t kAdded = 1;
 
-  static uint64_t hash_of(int db, std::string_view name);
-  static size_t bucket_of(uint64_t hash) { return hash >> (64 - kBucketBits); }
   // False: the record changes nothing.
   bool apply(uint64_t record);
 
-  // Sorted buckets take about 12 bytes for a name, and a node of a standard set 40.
-  std::vector<std::vector<uint64_t>> buckets_{size_t{1} << kBucketBits};
-  uint64_t names_ = 0, saved_records_ = 0;
+  NameSet names_;
+  uint64_t saved_records_ = 0;
   std::string news_;
 };
 

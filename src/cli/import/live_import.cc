@@ -1,7 +1,6 @@
 // See live_import.h.
 #include "cli/import/live_import.h"
 
-#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,8 +15,10 @@
 #include "base/text/quoted.h"
 #include "cli/import/definitions.h"
 #include "cli/import/mirror.h"
+#include "cli/import/source_loss.h"
 #include "cli/server_url.h"
 #include "cli/tool_output.h"
+#include "cli/wait.h"
 #include "options/option_lists.h"
 
 namespace holdfast {
@@ -55,13 +56,6 @@ class FinishRequest {
   bool listens_ = false, has_come_ = false;
 };
 
-// Whether waiting cannot cure it: a command, a right or memory is missing.
-bool is_lasting(const Status& failure) {
-  const std::string& text = failure.message();
-  return failure.code() == Code::kInvalid || is_access_denied(text) ||
-         text.find(": ERR ") != text.npos || text.find(": OOM ") != text.npos;
-}
-
 class LiveImport {
  public:
   LiveImport(const LiveImportOptions& options, const Address& source, const Credentials& there,
@@ -69,21 +63,30 @@ class LiveImport {
       : options_(options),
         given_(source),
         databases_(databases),
-        source_(source, there, options_.master),
-        target_(target, here, databases_, options_.exact),
+        source_(source, there, options_.master, options_.timeout_s()),
+        target_(target, here, databases_, options_.exact, options_.timeout_s()),
         definitions_(target_, databases_.has(0), options_.exact && databases_.only < 0) {}
 
   ExitCode run();
 
  private:
   Status connect();
-  Result<std::vector<std::string>> names_of_source();
+  std::string name_in_marker(const std::string& id) const {
+    return fmt::format("{}/{}", id, databases_.only);
+  }
+  std::vector<std::string> names_of_source(const std::vector<SourceIdentity>& identities) const;
+  std::string compose_marker(const std::vector<SourceIdentity>& identities) const;
+  Status save_positions();
+  Status check_no_loss(const std::vector<SourceIdentity>& identities, const std::string& marker);
+  Status wait_to_start_over(Status failure);
   Status claim_target();
   Status check_apart();
   Status check_claim();
   Status check_not_displaced(const std::string& marker);
   Status give_up_claim();
-  Status wait_until_settled();
+  Status wait_until_settled(Wait& wait);
+  Result<std::string> describe_writes();
+  Result<Mirror::Comparison> finish();
   Result<Mirror::Comparison> attempt();
   Status keep_up_until(const std::function<bool()>& is_done);
   Status update_definitions();
@@ -99,43 +102,60 @@ class LiveImport {
   std::optional<Mirror> mirror_;
   FinishRequest finish_;
   RealClock clock_;
-  bool claimed_ = false;  // What the target has may be overwritten.
-  std::string marker_;    // as this import has set it
+  bool claimed_ = false;     // What the target has may be overwritten.
+  std::string marker_;       // as this import has set it
+  std::string marker_head_;  // the time of the claim, and the address that was given
+  SourceHistory history_;
+  std::vector<std::string> warnings_;  // of losses at the source, for the report
   const std::string process_ = fmt::format("{}@{}", ::getpid(), clock_.wall_ms());
-  int failures_since_copy_ = 0;
+  // Each attempt may cost the source a snapshot, so the pauses between them grow long.
+  Wait retry_{"the source and the target",
+              {.seconds = options_.timeout_s(), .min_pause_ms = 250, .max_pause_ms = 8000}};
+  int broken_attempts_ = 0;
   bool told_of_events_ = false;
   std::vector<std::string> told_missing_;
   int64_t defined_ns_ = 0, logged_ns_ = clock_.mono_ns();
 };
 
 ExitCode LiveImport::run() {
-  constexpr int kMaxFailures = 30;  // without --follow
-  constexpr int kFirstPauseMs = 125, kMaxDoublings = 6;
-  std::string told;
-  for (int failures = 1;; ++failures) {
+  while (true) {
+    retry_.begin_attempt();
     Status status = connect();
     if (status.ok()) status = claim_target();
     if (status.ok()) status = target_.load_ledger();
     const Result<Mirror::Comparison> result = status.ok() ? attempt() : status;
     ProgressLine::clear();
     if (result.ok()) return report(result.value());
-    const std::string why = result.status().message();
-    if (!claimed_) return fail(ExitCode::kUnavailable, why);
-    if (is_lasting(result.status()) || (!options_.follow && failures == kMaxFailures)) {
+    // The first address may be mistyped, so only an import that follows waits for it.
+    const bool waits =
+        claimed_ || (options_.follow && result.status().code() == Code::kUnavailable);
+    if (!waits) return fail(ExitCode::kUnavailable, result.status().message());
+    if (status = wait_to_start_over(result.status()); !status.ok()) {
       return fail(ExitCode::kUnavailable,
-                  why + ". The import is incomplete; the same command resumes it");
+                  status.message() + ". The import is incomplete; the same command resumes it");
     }
-    if (std::exchange(told, why) != why || mirror_) tell_line("starting over: " + why);
-    mirror_.reset();
-    // Each attempt may cost the source a snapshot, so they get rarer.
-    ::poll(nullptr, 0, kFirstPauseMs << std::min(++failures_since_copy_, kMaxDoublings));
     (void)finish_.has_come();
   }
+}
+
+Status LiveImport::wait_to_start_over(Status failure) {
+  constexpr int kMaxBrokenAttempts = 30;  // without --follow
+  if (failure.code() == Code::kStale) failure = Status::unavailable(failure.message());
+  if (mirror_) {
+    if (failure.code() != Code::kUnavailable) return failure;
+    if (!options_.follow && ++broken_attempts_ == kMaxBrokenAttempts) return failure;
+    if (const Status goes_on = retry_.note(failure); !goes_on.ok()) return goes_on;
+    tell_line("starting over: " + failure.message());
+    history_.add(mirror_->changes().identities());
+    mirror_.reset();
+  }
+  return retry_.pause_after(failure);
 }
 
 Status LiveImport::connect() {
   if (const Status there = source_.connect(); !there.ok()) {
     const std::string& why = there.message();
+    // The codes of these errors only choose the advice.
     const bool needs_login = why.find("NOAUTH") != why.npos || why.find("WRONGPASS") != why.npos;
     return {there.code(),
             fmt::format("the source {}: {}{}", given_.to_string(), why,
@@ -143,31 +163,44 @@ Status LiveImport::connect() {
                                       "that of a Sentinel in SENTINEL_PASSWORD"
                                     : "")};
   }
-  const Status here = target_.connect();
-  return here.ok() ? here : Status(here.code(), "the target: " + here.message());
+  return with_context("the target", target_.connect());
 }
 
 // Any of these names in the marker lets an import resume. The first one is of this process, which
 // also follows a source that has restarted. Addresses count only for a source without IDs.
-Result<std::vector<std::string>> LiveImport::names_of_source() {
-  Result<std::vector<std::string>> ids = source_.identify();
-  if (!ids.ok()) return ids;
-  std::vector<std::string> names = std::move(ids.value());
+std::vector<std::string> LiveImport::names_of_source(
+    const std::vector<SourceIdentity>& identities) const {
+  std::vector<std::string> names;
+  for (const SourceIdentity& one : identities) {
+    names.insert(names.end(), one.ids.begin(), one.ids.end());
+  }
   if (names.empty()) {
     for (const SourceNodes::Node* node : source_.primaries()) {
       names.push_back("at-" + node->address.to_string());
     }
   }
   names.insert(names.begin(), process_);
-  for (std::string& name : names) name += fmt::format("/{}", databases_.only);
+  for (std::string& name : names) name = name_in_marker(name);
   return names;
 }
 
-// The marker has the time, the address that was given, and the names of the source.
+std::string LiveImport::compose_marker(const std::vector<SourceIdentity>& identities) const {
+  return fmt::format("{} {}{}", marker_head_, fmt::join(names_of_source(identities), " "),
+                     SourceHistory::words_of(identities));
+}
+
+// With these, a later run can tell that a failover has lost nothing.
+Status LiveImport::save_positions() {
+  const std::vector<SourceIdentity> identities = mirror_->changes().identities();
+  HF_ASSERT(identities.size() == source_.primaries().size());
+  const std::string before = std::exchange(marker_, compose_marker(identities));
+  return marker_ == before ? Status() : target_.update_marker(marker_);
+}
+
 Status LiveImport::claim_target() {
-  const Result<std::vector<std::string>> named = names_of_source();
-  if (!named.ok()) return named.status();
-  const std::vector<std::string>& names = named.value();
+  const auto identities = source_.identify();
+  if (!identities.ok()) return identities.status();
+  const std::vector<std::string> names = names_of_source(identities.value());
   const Result<std::string> marker = target_.marker();
   const auto counts = marker.ok() ? target_.count_keys() : marker.status();
   if (!counts.ok()) return counts.status();
@@ -178,6 +211,12 @@ Status LiveImport::claim_target() {
   for (const auto& [number, count] : counts.value()) keys += count;
   // Between two attempts, the target's address may have passed to another server.
   if (keys > 0 && !resumes && claimed_) return give_up_claim();
+  const std::string db = databases_.only < 0 ? "" : "/" + std::to_string(databases_.only);
+  if (resumes || (earlier.size() > 1 && earlier[1] == given_.to_string() + db)) {
+    if (const Status kept = check_no_loss(identities.value(), marker.value()); !kept.ok()) {
+      return kept;
+    }
+  }
   if (keys > 0 && !resumes && !options_.exact) {
     return Status::invalid(fmt::format(
         "the target has {} keys{}. Add --exact to make it equal to the source, which "
@@ -188,9 +227,8 @@ Status LiveImport::claim_target() {
                                          earlier[1])
                            : ""));
   }
-  const std::string db = databases_.only < 0 ? "" : "/" + std::to_string(databases_.only);
-  marker_ =
-      fmt::format("{} {}{} {}", clock_.wall_ms(), given_.to_string(), db, fmt::join(names, " "));
+  marker_head_ = fmt::format("{} {}{}", clock_.wall_ms(), given_.to_string(), db);
+  marker_ = compose_marker(identities.value());
   if (const Status set = target_.set_marker(marker_); !set.ok()) return set;
   if (const Status apart = check_apart(); !apart.ok()) {
     const Status undone = target_.set_marker(marker.value());
@@ -200,6 +238,30 @@ Status LiveImport::claim_target() {
   if (resumes) tell_line("resuming an earlier import");
   if (databases_.only >= 0) tell_line(fmt::format("importing only database {}", databases_.only));
   return {};
+}
+
+// The marker keeps the old IDs, so the same command stops here again, even if it has --exact.
+Status LiveImport::check_no_loss(const std::vector<SourceIdentity>& identities,
+                                 const std::string& marker) {
+  const auto earlier = kinds::split_words(marker);
+  history_.add_from_marker(marker);
+  const Result<SourceLoss> loss = find_source_loss(
+      source_, target_, identities, history_,
+      [&](const std::string& id) { return std::ranges::count(earlier, name_in_marker(id)) > 0; });
+  if (!loss.ok()) return loss.status();
+  if (loss.value().grave.empty()) {
+    for (const std::string& slight : loss.value().slight) {
+      tell_line(fmt::format("warning: {}. The target will follow it, and lose the same", slight));
+      if (std::ranges::count(warnings_, slight) == 0) warnings_.push_back(slight);
+    }
+    return {};
+  }
+  claimed_ = false;
+  return Status::invalid(fmt::format(
+      "{}. The import has stopped, because the target may have the only copy. To use the target as "
+      "it is, delete its key {}. To make it equal to this source, delete that key and then import "
+      "with --exact",
+      loss.value().grave, kImportMarker));
 }
 
 // Copying a large key onto itself would delete it, and addresses do not show who is who. So the new
@@ -219,7 +281,8 @@ Status LiveImport::check_apart() {
                                              : "and the target are the same server"));
     }
     if (!is_replica.value() || looks == kLooksAtReplica) return {};
-    ::poll(nullptr, 0, kLookEveryMs);
+    if (looks == 1) tell_line("the source is a replica; checking that it does not copy the target");
+    pause_ms(kLookEveryMs);
   }
 }
 
@@ -246,8 +309,11 @@ Status LiveImport::give_up_claim() {
 }
 
 Result<Mirror::Comparison> LiveImport::attempt() {
+  retry_.extend();
   mirror_.emplace(source_, target_,
                   Mirror::Terms{.databases = databases_,
+                                .excluded = options_.excluded,
+                                .timeout_s = options_.timeout_s(),
                                 .replicates = !options_.scan,
                                 .needs_changes = options_.follow,
                                 .trusts_events = options_.trust_events,
@@ -256,7 +322,7 @@ Result<Mirror::Comparison> LiveImport::attempt() {
                                 .each_second = [this] { each_second(); }});
   Status status = update_definitions();
   if (status.ok()) status = mirror_->copy_all();
-  if (status.ok()) failures_since_copy_ = 0;
+  if (status.ok()) status = retry_.note({});
   if (status.ok() && options_.follow && !finish_.has_come()) {
     finish_.listen();
     status = mirror_->compare_early([this] { return finish_.has_come(); });
@@ -266,34 +332,65 @@ Result<Mirror::Comparison> LiveImport::attempt() {
         "all keys are copied; following the source. To finish, stop its writers and press Ctrl-C");
     status = keep_up_until([this] { return finish_.has_come(); });
   }
+  return status.ok() ? finish() : status;
+}
+
+// The first comparison may take long, so the deadline for all further ones begins after it.
+Result<Mirror::Comparison> LiveImport::finish() {
+  Wait wait("the source to be quiet", {.seconds = options_.timeout_s()});
+  Status status = wait_until_settled(wait);
+  if (status.ok()) status = wait.note({});
   while (status.ok()) {
-    status = wait_until_settled();
-    if (status.ok()) status = check_claim();
+    status = check_claim();
     if (status.ok()) status = update_definitions();
     if (!status.ok()) break;
     Result<Mirror::Comparison> result = mirror_->compare_last();
     status = result.ok() ? check_claim() : result.status();
     if (!status.ok()) break;
     if (!result.value().outdated) return result;
-    tell_line("a client has written to the source meanwhile; stop all of its writers");
+    const Result<std::string> writes = describe_writes();
+    if (!writes.ok()) return writes.status();
+    tell_line("a client has written to the source meanwhile; " + writes.value());
+    status = wait.note(Status::unavailable(writes.value()));
+    status = status.ok() ? wait_until_settled(wait) : Status::invalid(status.message());
   }
   return status;
 }
 
 // The keys of a moving slot may be at a node that has no slots yet, where no scan finds them.
-Status LiveImport::wait_until_settled() {
+// During a failover, a master may be quiet only because its clients write to its successor.
+Status LiveImport::wait_until_settled(Wait& wait) {
   tell_line("waiting until nothing is written to the source");
-  int64_t not_before_ns = 0;
-  while (true) {
-    const Status quiet =
-        keep_up_until([&] { return mirror_->is_quiet() && clock_.mono_ns() > not_before_ns; });
-    const Result<bool> moves = quiet.ok() ? source_.has_moving_slot() : quiet;
-    if (!moves.ok() || !moves.value()) return moves.status();
-    if (not_before_ns == 0) {
-      tell_line("waiting until no slot is moving; 'redis-cli --cluster fix' ends a stuck move");
+  for (bool in_upheaval = false;;) {
+    const int64_t begun_ns = clock_.mono_ns();
+    const Status kept_up = keep_up_until([&] {
+      return (mirror_->is_quiet() && !in_upheaval) ||
+             clock_.mono_ns() - begun_ns > 2 * kNsPerSecond;
+    });
+    if (!kept_up.ok()) return kept_up;
+    Result<std::string> reason = mirror_->progress();
+    if (mirror_->is_quiet()) {
+      reason = source_.describe_upheaval();
+      // A failover may have ended since the primaries were last checked.
+      if (reason.ok() && reason.value().empty()) return source_.check_primaries();
+      in_upheaval = true;
+    } else if (mirror_->changes().written_ns() > begun_ns) {
+      reason = describe_writes();
     }
-    not_before_ns = clock_.mono_ns() + kNsPerSecond;
+    if (!reason.ok()) return reason.status();
+    // To start over would not help once the deadline has passed.
+    const Status waited = wait.note(Status::unavailable(reason.value()));
+    if (!waited.ok()) return Status::invalid(waited.message());
   }
+}
+
+Result<std::string> LiveImport::describe_writes() {
+  const Result<std::string> writers = source_.describe_writers();
+  if (!writers.ok()) return writers.status();
+  return fmt::format(
+      "stop all of its writers, or run the import again with --exclude PATTERN. Keys "
+      "last written: {}. Clients: {}",
+      mirror_->changes().describe_writes(), writers.value());
 }
 
 Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
@@ -303,6 +400,7 @@ Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
     status = mirror_->keep_up(!options_.follow || finish_.has_come());
     if (status.ok() && clock_.mono_ns() - defined_ns_ > kDefineEveryNs) {
       status = check_claim();
+      if (status.ok()) status = save_positions();
       if (status.ok()) status = update_definitions();
     }
   } while (status.ok() && !is_done());
@@ -321,8 +419,9 @@ Status LiveImport::update_definitions() {
 
 void LiveImport::each_second() {
   constexpr int64_t kLogEveryNs = 10 * kNsPerSecond;
+  retry_.extend();
   (void)finish_.has_come();
-  const Address* mute = mirror_->mute_primary();
+  const Address* mute = mirror_->changes().mute();
   if (mute != nullptr && !told_of_events_) {
     tell_line(mute->to_string() +
               " is written to, but sends no keyspace events: set its notify-keyspace-events to EA");
@@ -340,8 +439,7 @@ ExitCode LiveImport::report(const Mirror::Comparison& result) {
   for (const auto& [key, what] : result.different) {
     if (++shown > kShownKeys) break;
     const std::string refusal = target_.refusal_of(key.name);
-    say("db{} {}: {}", key.db, quoted(key.name, kQuotedBytes),
-        refusal.empty() ? what : "refused with " + refusal);
+    say("db{} {}: {}", key.db, quoted(key.name, kQuotedBytes), refusal.empty() ? what : refusal);
   }
   shown = 0;
   for (const DbKey& key : result.kept) {
@@ -352,6 +450,10 @@ ExitCode LiveImport::report(const Mirror::Comparison& result) {
     say("the target has {}{} keys that the source lacks; --exact deletes them",
         result.kept.size() >= Mirror::kMaxDifferent ? "at least " : "", result.kept.size());
   }
+  for (const std::string& pattern : options_.excluded) {
+    say("left out the keys that match {}", quoted(pattern, kQuotedBytes));
+  }
+  for (const std::string& warning : warnings_) say("warning: during the import, {}", warning);
   if (definitions_.libraries() > 0) say("function libraries: {}", definitions_.libraries());
   if (definitions_.indexes() > 0) say("search indexes: {}", definitions_.indexes());
   if (result.different.size() >= Mirror::kMaxDifferent) {
@@ -389,6 +491,7 @@ ExitCode run_live_import(const std::string& source_url, int db, const ServerChoi
   }
   ServerChoice source = options.source;
   source.check_names = source.check_names || url.tls;
+  source.host = url.address.host;
   source.password = url.password;
   if (!url.user.empty()) source.user = url.user;
   const Result<Credentials> there = source.credentials();

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"
@@ -17,6 +19,11 @@ struct LiveImportOptions {
   bool scan = false;   // even if the source could be replicated
   bool trust_events = false;  // to name every change, so that the last comparison can be short
   uint64_t bytes_per_second = 64 << 20;  // 0: no limit
+  std::vector<std::string> excluded;     // patterns of the keys that are left out
+  std::optional<int> timeout;            // as it was given
+
+  // How long any one wait may last; 0: no limit.
+  int timeout_s() const { return timeout.value_or(follow ? 0 : 600); }
 };
 
 // `db`: only this database, into database 0; -1: those that the URL names, each into its own.

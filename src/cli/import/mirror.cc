@@ -7,12 +7,12 @@
 #include "cli/import/mirror.h"
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "cli/key_scan.h"
+#include "cli/wait.h"
 
 namespace holdfast {
 namespace {
@@ -25,7 +25,7 @@ Mirror::Mirror(SourceNodes& source, ImportTarget& target, Terms terms)
     : source_(source),
       target_(target),
       terms_(std::move(terms)),
-      changes_(source, terms_.databases, backlog_),
+      changes_(source, terms_.databases, terms_.excluded, backlog_),
       copier_(source, target, backlog_, [this](uint64_t bytes) { return attend(bytes); }) {}
 
 // Does what cannot wait for the end of a long copy, and keeps to the rate. No command on keys goes
@@ -46,7 +46,7 @@ Status Mirror::attend(uint64_t bytes_read) {
       terms_.each_second();
     }
     if (hurries_ || clock_.mono_ns() >= paid_until_ns_) return {};
-    ::poll(nullptr, 0, kIdleMs);
+    pause_ms(kIdleMs);
   }
 }
 
@@ -55,12 +55,9 @@ Status Mirror::attend(uint64_t bytes_read) {
 void Mirror::doubt_written(bool all) {
   if (!unconfirmed_) return watch_.reset();
   HF_ASSERT(watch_);
-  std::set<int> databases;
-  for (size_t i = 0; i < source_.primaries().size(); ++i) {
-    for (const auto& [db, keys] : changes_.keys_at(i)) databases.insert(db);
-  }
   const Status read = watch_->read(all, [&](const std::string& key) {
-    for (const int db : databases) {
+    if (changes_.excludes(key)) return;
+    for (const int db : changes_.databases()) {
       if (terms_.databases.wants(db, key) && target_.may_overwrite(db, key)) {
         unconfirmed_->add_written({db, key});
       }
@@ -88,7 +85,7 @@ Status Mirror::copy_all() {
         terms_.replicates ? changes_.replicate(i) : Status::not_found(name);
     if (feed.ok()) {
       terms_.tell("replicating " + name);
-      if (status = load_snapshot(*feed.value()); !status.ok()) return status;
+      if (status = load_snapshot(*feed.value(), name); !status.ok()) return status;
       continue;
     }
     if (feed.status().code() != Code::kNotFound) return feed.status();
@@ -98,7 +95,7 @@ Status Mirror::copy_all() {
       return Status::invalid(fmt::format("{}; allow this user PSUBSCRIBE and the channels {}",
                                          status.message(), kEventChannels));
     }
-    // The scan needs the databases that have keys by now.
+    // From this check on, each write that the source counts must have an event.
     if (status.ok() || status.code() == Code::kNotFound) status = changes_.check();
     if (!status.ok()) return status;
     status = scan_source(i, kCopiedAtOnce, [this](int db, const Keys& keys) {
@@ -125,12 +122,17 @@ Status Mirror::copy_all() {
   return status;
 }
 
-Status Mirror::load_snapshot(ChangeFeed& feed) {
+Status Mirror::load_snapshot(ChangeFeed& feed, const std::string& primary) {
+  Wait wait("the snapshot of " + primary, {.seconds = terms_.timeout_s});
+  const Status delay = Status::unavailable(
+      "Redis first waits for its repl-diskless-sync-delay, and for any save that is running");
   RdbFile file;
   for (uint64_t paid = 0;;) {
     const Result<RdbFile::Found> found = feed.read_snapshot(file);
-    if (!found.ok())
-      return {found.status().code(), "the source's snapshot: " + found.status().message()};
+    if (!found.ok()) return with_context("the source's snapshot", found.status());
+    if (const Status waited = wait.note(feed.awaits_snapshot() ? delay : Status()); !waited.ok()) {
+      return Status::invalid(waited.message() + "; raise --timeout, or add --scan");
+    }
     if (found.value() == RdbFile::Found::kEnd) return {};
     Status status = load_item(file, found.value());
     if (status.ok() && found.value() == RdbFile::Found::kNothing) {
@@ -149,7 +151,7 @@ Status Mirror::load_item(RdbFile& file, RdbFile::Found found) {
   if (found == Found::kNothing || found == Found::kFunctions || found == Found::kIndex) return {};
   const DbKey key{static_cast<int>(file.key().db), file.key().name};
   const bool begins = found == Found::kKey || found == Found::kLargeKey;
-  if (begins ? !terms_.databases.wants(key.db, key.name) : !in_pieces_) {
+  if (begins ? !changes_.admit(key.db, key.name) : !in_pieces_) {
     file.want(RdbPiece::Wanted::kNothing);
     return {};
   }
@@ -160,13 +162,13 @@ Status Mirror::load_item(RdbFile& file, RdbFile::Found found) {
   } else if (found != Found::kKey) {
     if (!file.piece().damaged) taken = target_.run(key, file.piece().commands);
   } else if (!file.value().payload.empty() && key_command_.make(file, true)) {
-    backlog_.replaced(key, false);
+    backlog_.loaded(key, file.value().payload.size() >= Backlog::kMinInStepBytes);
     return target_.put(key.db, key_command_.words);
   }
   if (!taken.ok()) return taken.status();
   in_pieces_ = taken.value() && found != Found::kLastPiece;
   if (!taken.value()) backlog_.add(key, clock_.mono_ns());
-  if (taken.value() && found == Found::kLastPiece) backlog_.replaced(key, true);
+  if (taken.value() && found == Found::kLastPiece) backlog_.loaded(key, true);
   return {};
 }
 
@@ -174,12 +176,11 @@ Status Mirror::scan_source(size_t primary, size_t count, const TakeKeysOf& take)
   SourceNodes::Node& node = *source_.primaries()[primary];
   const auto databases = changes_.databases_to_scan(primary);
   if (!databases.ok()) return databases.status();
-  for (const auto& each : databases.value()) {
-    const int db = each.first;
+  for (const int db : databases.value()) {
     Status status = SourceNodes::select(node, db);
     if (!status.ok()) return status;
     status = scan_keys(node.client, count, [&](Keys keys) {
-      std::erase(keys, kImportMarker);
+      std::erase_if(keys, [&](const std::string& key) { return !changes_.admit(db, key); });
       done_ += keys.size();
       const Status taken = take(db, keys);
       return taken.ok() ? SourceNodes::select(node, db) : taken;
@@ -190,51 +191,54 @@ Status Mirror::scan_source(size_t primary, size_t count, const TakeKeysOf& take)
 }
 
 // Gives `take` the keys of the target that the source lacks, unless they have to be `kept`.
+// An excluded key is deleted if an earlier run has brought it, because it would stay outdated.
 Status Mirror::scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept) {
-  const auto counts = target_.count_keys();
-  if (!counts.ok()) return counts.status();
   done_ = 0;
-  for (const auto& each : counts.value()) {
-    const int db = each.first;
-    const Result<RespClient*> client = target_.client(db);
-    if (!client.ok()) return client.status();
-    const Status scanned = scan_keys(*client.value(), kCopiedAtOnce, [&](Keys keys) {
-      std::erase(keys, kImportMarker);
-      done_ += keys.size();
-      std::vector<SourceNodes::Words> reads;
-      for (const std::string& key : keys) reads.push_back({"EXISTS", key});
-      const auto exist = source_.read(db, reads);
-      if (!exist.ok()) return exist.status();
-      Keys surplus;
-      for (size_t i = 0; i < keys.size(); ++i) {
-        if (exist.value()[i].number != 0) continue;
-        if (target_.may_overwrite(db, keys[i])) {
-          surplus.push_back(keys[i]);
-        } else if (kept->size() < kMaxDifferent) {
-          kept->insert({db, keys[i]});
-        }
+  return target_.scan([&](int db, const Keys& keys) {
+    done_ += keys.size();
+    Status status;
+    std::vector<SourceNodes::Words> reads;
+    for (const std::string& key : keys) {
+      if (!changes_.excludes(key)) {
+        reads.push_back({"EXISTS", key});
+      } else if (status.ok() && target_.has_brought(db, key)) {
+        status = target_.put(db, std::vector<std::string_view>{"UNLINK", key});
       }
-      Status status = attend(keys.size() * kBytesOfElement);
-      if (status.ok()) status = take(db, surplus);
-      return status.ok() ? target_.client(db).status() : status;
-    });
-    if (!scanned.ok()) return scanned;
-  }
-  return {};
+    }
+    const auto exist = status.ok() ? source_.read(db, reads) : status;
+    if (!exist.ok()) return exist.status();
+    Keys surplus;
+    for (size_t i = 0; i < reads.size(); ++i) {
+      const std::string& key = reads[i][1];
+      if (exist.value()[i].number != 0) continue;
+      if (target_.may_overwrite(db, key)) {
+        surplus.push_back(key);
+      } else if (kept->size() < kMaxDifferent) {
+        kept->insert({db, key});
+      }
+    }
+    // Before keys are deleted, a check must show that the same primaries have answered.
+    if (!surplus.empty()) checked_ns_ = 0;
+    status = attend(keys.size() * kBytesOfElement);
+    return status.ok() ? take(db, surplus) : status;
+  });
 }
 
 // --- changes ---
 
 Status Mirror::copy_changes() {
   HF_ASSERT(!in_pieces_);
-  const Backlog::Work work = backlog_.take(kCopiedAtOnce, clock_.mono_ns());
+  Backlog::Work work = backlog_.take(kCopiedAtOnce, clock_.mono_ns());
   Status status = target_.flush();  // An older write of a key must not overtake the new one.
-  for (const auto& [key, commands] : work.replays) {
-    const Result<bool> replayed = status.ok() ? target_.run(key, commands) : status;
-    if (!replayed.ok()) return replayed.status();
-    if (!replayed.value()) backlog_.add(key, clock_.mono_ns());
-    copied_changes_ += commands.size();
-    if (unconfirmed_) unconfirmed_->add_doubtful(key);  // Such a key is large, and waits.
+  for (auto& [db, replays] : work.replays) {
+    const auto large = status.ok() ? copier_.replay(db, replays) : status;
+    if (!large.ok()) return large.status();
+    for (const auto& [key, steps] : replays) {
+      copied_changes_ += steps.size();
+      if (!unconfirmed_) continue;
+      large.value().contains(key) ? unconfirmed_->add_doubtful({db, key})
+                                  : unconfirmed_->add_changed({db, key});
+    }
   }
   for (const auto& [db, keys] : work.copies) {
     if (status.ok()) status = copier_.copy(db, keys);
@@ -257,7 +261,7 @@ Status Mirror::keep_up(bool writers_wait) {
   if (status.ok()) status = copy_changes();
   if (status.ok() && !writers_wait) status = confirm_changed();
   // Changes gather meanwhile, so that a busy key is not read once for each.
-  if (copied_changes_ - before < kCopiedAtOnce) ::poll(nullptr, 0, kIdleMs);
+  if (copied_changes_ - before < kCopiedAtOnce) pause_ms(kIdleMs);
   return status;
 }
 
@@ -272,9 +276,12 @@ bool Mirror::is_quiet() const {
 }
 
 std::string Mirror::progress() const {
-  if (doing_ != nullptr)
-    return fmt::format("{}: {} of {} keys", doing_, done_, changes_.totals().keys);
-  if (mute_primary() != nullptr) return "not following: no keyspace events arrive";
+  if (doing_ != nullptr) {
+    const uint64_t total = changes_.totals().keys;
+    return fmt::format("{}: {}{} keys", doing_, done_,
+                       total < done_ ? "" : fmt::format(" of {}", total));
+  }
+  if (changes_.mute() != nullptr) return "not following: no keyspace events arrive";
   return fmt::format("following: {:.1f} s behind, {} keys waiting, {} changes copied",
                      static_cast<double>(lag_ns()) / kNsPerSecond, backlog_.keys(),
                      copied_changes_);

@@ -31,8 +31,10 @@ class Mirror {
  public:
   struct Terms {
     DatabaseChoice databases;
-    bool replicates = true;         // if the source allows it
-    bool needs_changes = false;     // A primary that allows no feed is an error.
+    std::vector<std::string> excluded;  // patterns of keys
+    int timeout_s = 0;                  // for a snapshot to begin; 0: no limit
+    bool replicates = true;             // if the source allows it
+    bool needs_changes = false;         // A primary that allows no feed is an error.
     bool trusts_events = false;     // The operator says that all kinds of events are switched on.
     uint64_t bytes_per_second = 0;  // 0: no limit
     std::function<void(const std::string& line)> tell;
@@ -41,8 +43,8 @@ class Mirror {
   struct Comparison {
     bool outdated = false;  // A client has written meanwhile, so the rest means nothing.
     uint64_t keys = 0;
-    uint64_t mended = 0;   // keys that differed, until they were copied again
-    uint64_t evicted = 0;  // by the target meanwhile, maybe after they were found equal
+    std::optional<DbKey> mended;  // a key that differed, until it was copied again
+    uint64_t evicted = 0;         // by the target meanwhile, maybe after they were found equal
     std::map<DbKey, std::string> different;  // with what differs; at most about kMaxDifferent
     std::set<DbKey> kept;  // keys of other clients at the target; at most kMaxDifferent
   };
@@ -65,20 +67,20 @@ class Mirror {
   int64_t lag_ns() const;
   // No client has written for a while, and all changes are copied.
   bool is_quiet() const;
-  const Address* mute_primary() const { return changes_.mute(); }
+  const SourceChanges& changes() const { return changes_; }
   std::string progress() const;
 
  private:
   static constexpr size_t kCopiedAtOnce = 1000, kComparedAtOnce = 256;  // keys
 
   using Keys = std::vector<std::string>;
-  using TakeKeysOf = std::function<Status(int db, const Keys& keys)>;
+  using TakeKeysOf = ImportTarget::TakeKeysOf;
 
   Status attend(uint64_t bytes_read);
   void doubt_written(bool all);
   void compare_all_later(const std::string& why);
   Status copy_changes();
-  Status load_snapshot(ChangeFeed& feed);
+  Status load_snapshot(ChangeFeed& feed, const std::string& primary);
   Status load_item(RdbFile& file, RdbFile::Found found);
   Status scan_source(size_t primary, size_t count, const TakeKeysOf& take);
   Status scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept);
@@ -87,7 +89,7 @@ class Mirror {
   Status confirm(int db, const Keys& keys);
   Status confirm_changed();
   Status doubt_eventless(int db, const Keys& keys);
-  Result<bool> may_compare_less(uint64_t evicted);
+  Result<bool> may_compare_less(uint64_t evicted, uint64_t* keys);
   Status compare_unconfirmed(const TakeKeysOf& compare);
   Result<std::vector<ValueComparison::Difference>> find_differences(int db, const Keys& keys);
   Status compare_and_mend(int db, Keys keys, Comparison* result);
@@ -103,9 +105,8 @@ class Mirror {
   struct Compared {
     SourceNodes::Node* node = nullptr;
     int db = 0;
-    uint64_t paid_bytes = 0;      // of those that the node has sent
-    bool failed_between = false;  // The comparison has ended by an error of between_reads().
-  } compared_;                    // where the current keys are
+    uint64_t paid_bytes = 0;                // of those that the node has sent
+  } compared_;                              // where the current keys are
   std::optional<Unconfirmed> unconfirmed_;  // since the early comparison began
   uint64_t evicted_ = 0;                    // by the target before that
   std::optional<TargetWatch> watch_;        // from the end of the copy, while keys are confirmed

@@ -15,11 +15,6 @@
 namespace holdfast {
 namespace {
 
-bool is_redirection(const Status& failure) {
-  const std::string& text = failure.message();
-  return text.find(": MOVED ") != text.npos || text.find(": ASK ") != text.npos;
-}
-
 // Passes over the replies that a comparison has left unread, none of which is OK.
 Status skip_replies(RespClient& server, int db) {
   std::string request;
@@ -31,6 +26,24 @@ Status skip_replies(RespClient& server, int db) {
       return reply.status();
     }
   }
+}
+
+// Leaves out the keys that have expired on both sides, or are about to.
+Result<std::vector<std::string>> without_expired(SourceNodes& source, ImportTarget& target, int db,
+                                                 const std::vector<std::string>& keys) {
+  std::vector<SourceNodes::Words> reads;
+  for (const std::string& key : keys) reads.push_back({"PTTL", key});
+  const auto there = source.read(db, reads);
+  const Result<RespClient*> here = there.ok() ? target.client(db) : there.status();
+  if (!here.ok()) return here.status();
+  std::vector<std::string> lasting;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    Result<RespValue> time_left = there.value()[i];
+    if (!is_lasting(time_left.value())) time_left = here.value()->ask_ok(reads[i]);
+    if (!time_left.ok()) return time_left.status();
+    if (is_lasting(time_left.value())) lasting.push_back(keys[i]);
+  }
+  return lasting;
 }
 
 }  // namespace
@@ -76,7 +89,7 @@ Status Mirror::confirm(int db, const Keys& keys) {
   constexpr uint64_t kQuestionsOfKey = 4;
   if (const Status flushed = target_.flush(); !flushed.ok()) return flushed;
   const auto found = find_differences(db, keys);
-  const bool moves = !compared_.failed_between && is_redirection(found.status());
+  const bool moves = found.status().code() == Code::kStale;
   if (!found.ok() && !moves) return found.status();
   Status status;
   if (found.ok()) {
@@ -122,12 +135,14 @@ Status Mirror::doubt_eventless(int db, const Keys& keys) {
 // The numbers of keys show what the feeds cannot: keys that other clients have added at the target
 // or deleted there, and many of those that lacked an event. The source may have more keys that
 // expire, because it counts them until it has deleted them.
-Result<bool> Mirror::may_compare_less(uint64_t evicted) {
+Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
   checked_ns_ = 0;
   const Status checked = attend(0);
   const Result<KeyTotals> counted = checked.ok() ? target_.count_totals() : checked;
-  if (!counted.ok()) return counted.status();
-  const KeyTotals here = counted.value(), there = changes_.totals();
+  const Result<KeyTotals> imported = counted.ok() ? changes_.count_imported() : counted;
+  if (!imported.ok()) return imported.status();
+  const KeyTotals here = counted.value(), there = imported.value();
+  *keys = there.keys;
   const uint64_t lasting = there.keys - there.expiring + 1;  // with the marker
   return unconfirmed_ && changes_.hears_all() && evicted == evicted_ &&
          here.keys - here.expiring == lasting && here.expiring <= there.expiring;
@@ -160,13 +175,13 @@ Result<Mirror::Comparison> Mirror::compare_last() {
   };
   hurries_ = true;
   const Result<uint64_t> evicted_before = target_.count_evicted();
-  const Result<bool> less =
-      evicted_before.ok() ? may_compare_less(evicted_before.value()) : evicted_before.status();
+  const Result<bool> less = evicted_before.ok()
+                                ? may_compare_less(evicted_before.value(), &result.keys)
+                                : evicted_before.status();
   if (!less.ok()) return less.status();
   Status status;
   if (less.value() && unconfirmed_) {
     terms_.tell(fmt::format("comparing {} unconfirmed keys", unconfirmed_->size()));
-    result.keys = changes_.totals().keys;
     status = compare_unconfirmed(compare);
   } else {
     terms_.tell("comparing all keys");
@@ -180,16 +195,20 @@ Result<Mirror::Comparison> Mirror::compare_last() {
     if (status.ok()) status = scan_surplus(compare, &result.kept);
     doing_ = nullptr;
   }
+  if (status.ok()) status = target_.flush();
+  if (status.ok()) status = copier_.copy_read_counts();
   checked_ns_ = 0;  // The counters must be read after the last key.
   if (status.ok() || status.code() == Code::kExists) status = attend(0);
   const Result<uint64_t> evicted = status.ok() ? target_.count_evicted() : status;
   if (!evicted.ok()) return evicted.status();
   if (evicted.value() < evicted_before.value()) {
-    return Status::stale("a node of the target has restarted");
+    return Status::unavailable("a node of the target has restarted");
   }
   result.evicted = evicted.value() - evicted_before.value();
   // Where nothing else tells of writes, only a comparison without differences rules them out.
-  if (result.mended > 0 && changes_.may_miss_writes()) changes_.note_write();
+  if (result.mended && (changes_.may_miss_writes() || changes_.may_hide_writes())) {
+    changes_.note_write(*result.mended);
+  }
   must_end();
   return result;
 }
@@ -197,21 +216,24 @@ Result<Mirror::Comparison> Mirror::compare_last() {
 // Keys differ here if their change had no event, or if they have just expired on one side.
 Status Mirror::compare_and_mend(int db, Keys keys, Comparison* result) {
   constexpr int kMaxCopies = 2;
+  Keys mended;
   for (int copies = 0; !keys.empty(); ++copies) {
-    const size_t copied_before = copies == 0 ? 0 : keys.size();
     const auto found = find_differences(db, std::exchange(keys, {}));
     if (!found.ok()) return found.status();
-    if (copied_before > 0) result->mended += copied_before - found.value().size();
     for (const ValueComparison::Difference& one : found.value()) {
+      std::erase(mended, one.key);
       if (copies < kMaxCopies) {
         keys.push_back(one.key);
-        backlog_.replaced({db, one.key}, false);
       } else if (one.what != "only here" || target_.may_overwrite(db, one.key)) {
         result->different[{db, one.key}] = one.what;
       } else {
         result->kept.insert({db, one.key});
       }
     }
+    if (!mended.empty()) result->mended = {db, mended.front()};
+    Result<Keys> lasting = result->mended ? Keys() : without_expired(source_, target_, db, keys);
+    if (!lasting.ok()) return lasting.status();
+    mended = std::move(lasting.value());
     const Status copied = copier_.copy(db, keys, copies + 1 == kMaxCopies);
     if (!copied.ok()) return copied;
   }
@@ -241,7 +263,7 @@ Status Mirror::between_reads() {
   if (status.ok()) status = SourceNodes::select(node, compared_.db);
   compared_.paid_bytes = node.client.received_bytes();
   if (status.ok()) status = target_.client(compared_.db).status();
-  compared_.failed_between = !status.ok();
+  HF_ASSERT(status.code() != Code::kStale);  // which confirm() would take for a key that moves
   return status;
 }
 

@@ -8,8 +8,11 @@
 
 #include "base/clock.h"
 #include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "cli/key_scan.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
+#include "store/glob.h"
 
 namespace holdfast {
 namespace {
@@ -19,16 +22,31 @@ constexpr const char* kFlushed = "a database was flushed or swapped";
 
 }  // namespace
 
-SourceChanges::SourceChanges(SourceNodes& source, DatabaseChoice databases, Backlog& backlog)
+SourceChanges::SourceChanges(SourceNodes& source, DatabaseChoice databases,
+                             std::vector<std::string> excluded, Backlog& backlog)
     : source_(source),
       databases_(databases),
+      excluded_(std::move(excluded)),
       backlog_(backlog),
       watched_(source.primaries().size()),
       written_ns_(RealClock().mono_ns()) {}
 
 Status SourceChanges::at(size_t primary, const Status& status) const {
-  return {status.code(),
-          source_.primaries()[primary]->address.to_string() + ": " + status.message()};
+  return with_context(source_.primaries()[primary]->address.to_string(), status);
+}
+
+bool SourceChanges::excludes(std::string_view key) const {
+  return std::ranges::any_of(excluded_,
+                             [key](const std::string& each) { return glob_match(each, key); });
+}
+
+bool SourceChanges::admit(int db, const std::string& key) {
+  constexpr size_t kMaxRemembered = 10'000;
+  if (!databases_.wants(db, key)) return false;
+  seen_databases_.insert(db);
+  if (!excludes(key)) return true;
+  if (excluded_keys_.size() < kMaxRemembered) excluded_keys_.insert({db, key});
+  return false;
 }
 
 Result<ChangeFeed*> SourceChanges::replicate(size_t primary) {
@@ -37,6 +55,8 @@ Result<ChangeFeed*> SourceChanges::replicate(size_t primary) {
   const Status begun = feed->replicate(source_.primaries()[primary]->address);
   if (!begun.ok()) return at(primary, begun);
   watched_[primary].feed = std::move(feed);
+  // The offset in a Holdfast's INFO counts the entries of its log, not the bytes of this stream.
+  if (!watched_[primary].is_holdfast) source_.primaries()[primary]->stream = primary;
   return watched_[primary].feed.get();
 }
 
@@ -50,33 +70,57 @@ Status SourceChanges::subscribe(size_t primary) {
 }
 
 Status SourceChanges::read() {
-  const int64_t now_ns = RealClock().mono_ns();
   // The feed that is furthest behind goes first, or a busy one could keep the backlog to itself.
   std::multimap<int64_t, size_t> by_age;
   for (size_t i = 0; i < watched_.size(); ++i) {
     if (watched_[i].feed != nullptr) by_age.emplace(watched_[i].feed->drained_ns(), i);
   }
-  for (const auto& [drained_ns, primary] : by_age) {
+  for (const auto& each : by_age) {
     if (backlog_.full()) break;
-    Watched& watched = watched_[primary];
+    const size_t primary = each.second;
     Status gap;
-    const auto take = [&](Change change, std::span<const std::string_view> words) {
-      if (change.is_vague) may_have_missed_ = true;
-      if (change.flushes) gap = Status::stale(kFlushed);
-      if (!change.keys.empty() && !change.maybe_expiry) {
-        written_ns_ = now_ns;
-        watched.heard = true;
-        if (watched.unheard_checks >= kChecksUntilMute) gap = Status::stale("it now sends events");
-      }
-      for (DbKey& key : change.keys) {
-        if (!databases_.wants(key.db, key.name)) continue;
-        change.replayable ? backlog_.add(std::move(key), words, now_ns)
-                          : backlog_.add(std::move(key), now_ns);
-      }
-      return gap.ok() && !backlog_.full();
-    };
-    const Status status = watched.feed->read_changes(take);
+    const Status status = watched_[primary].feed->read_changes(
+        [&](Change change, std::span<const std::string_view> words) {
+          gap = take(primary, std::move(change), words);
+          return gap.ok() && !backlog_.full();
+        });
     if (!status.ok() || !gap.ok()) return at(primary, status.ok() ? gap : status);
+  }
+  return {};
+}
+
+Status SourceChanges::take(size_t primary, Change change, std::span<const std::string_view> words) {
+  constexpr int kMaskedChecks = 2;
+  Watched& watched = watched_[primary];
+  const bool replicates = watched.feed->replicates();
+  if (change.is_vague) may_have_missed_ = true;
+  if (change.flushes) return Status::unavailable(kFlushed);
+  if (!change.keys.empty() && !change.maybe_expiry) {
+    watched.heard = true;
+    if (watched.unheard_checks >= kChecksUntilMute)
+      return Status::unavailable("it now sends events");
+  }
+  std::vector<Backlog::Step> steps;
+  if (replicates) steps = Change::steps_of(words, ++commands_);
+  const int64_t now_ns = RealClock().mono_ns();
+  for (size_t i = 0; i < change.keys.size(); ++i) {
+    DbKey& key = change.keys[i];
+    if (!admit(key.db, key.name)) {
+      if (replicates || !change.maybe_expiry) watched.masked_checks = kMaskedChecks;
+      continue;
+    }
+    if (change.maybe_expiry) {
+      watched.deleted = key;
+    } else {
+      watched.named_write = true;
+      note_write(key);
+    }
+    // While a key moves, two primaries tell of it, and their streams have no common order.
+    if (i < steps.size() && &source_.owner_of(key.name) == source_.primaries()[primary]) {
+      backlog_.add(std::move(key), std::move(steps[i]), watched.feed->offset(), now_ns);
+    } else {
+      backlog_.add(std::move(key), now_ns);
+    }
   }
   return {};
 }
@@ -87,20 +131,19 @@ Status SourceChanges::check() {
     Status status = info.ok() ? check(watched_[i], info.value().text) : info.status();
     if (status.ok() && watched_[i].feed != nullptr) status = watched_[i].feed->keep_alive();
     if (!status.ok()) return at(i, status);
+    if (source_.primaries()[i]->stream) backlog_.reached(i, watched_[i].feed->offset());
   }
   return source_.check_primaries();
 }
 
-// Keys that expire do not count among the changes since the last save. A save sets the count to 0.
 Status SourceChanges::check(Watched& watched, const std::string& info) {
-  std::string writes, flushes;
+  std::string flushes;
   uint64_t infos = 0;
   for (const auto& [name, value] : info_fields(info)) {
     if (name == "master_link_status" && value != "up") {
       return Status::unavailable(
           "it is a replica that has lost its master; import from the master");
     }
-    if (name == "rdb_changes_since_last_save") writes = value;
     if (!name.starts_with("cmdstat_")) continue;
     const std::string_view counted = value.substr(0, value.find(','));  // "calls=3"
     const std::string_view calls = counted.substr(counted.find('=') + 1);
@@ -110,27 +153,22 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
     }
   }
   watched.is_gateway = info_field(info, "holdfast_role") == "gateway";
-  watched.keys = keys_by_database(info);
-  // A proxy may leave this section out, which must not pass for a source without keys.
-  if (watched.keys.empty() && info.find("# Keyspace") == info.npos) {
-    if (databases_.only < 0) {
-      return Status::invalid(
-          "its INFO does not list its databases; name one at the end of the URL, as in /0");
-    }
-    watched.keys[databases_.only] = 0;
-  }
-  std::erase_if(watched.keys, [this](const auto& each) { return !databases_.has(each.first); });
-  if (!watched.keys.empty() && databases_.at_target(watched.keys.rbegin()->first) >= kDbCount) {
-    return Status::invalid(fmt::format(
-        "it has keys in database {}, and Holdfast has only {}; import one database at a time, and "
-        "that one with --db",
-        watched.keys.rbegin()->first, kDbCount));
-  }
+  watched.is_holdfast = !info_field(info, "holdfast_version").empty();
   watched.totals = {};
-  for (const auto& [db, keys] : watched.keys) watched.totals.add(info, db);
+  for (const auto& [db, keys] : keys_by_database(info)) {
+    if (!databases_.has(db)) continue;
+    if (const Status noted = note_database(db); !noted.ok()) return noted;
+    watched.totals.add(info, db);
+  }
   const bool is_first = !std::exchange(watched.checked, true);
+  // The connections to a replica or a proxy can outlast the data behind them.
+  SourceIdentity identity = SourceIdentity::of(info);
+  if (identity.life != watched.identity.life && !is_first) {
+    return Status::unavailable("it has restarted, or has another master");
+  }
+  watched.identity = std::move(identity);
   if (std::exchange(watched.flushes, flushes) != flushes && !is_first) {
-    return Status::stale(kFlushed);
+    return Status::unavailable(kFlushed);
   }
   // Flushes and swaps send no event, so only their counts tell of them. Each check is an INFO: if
   // that count has not grown, then the counts are missing, or were reset.
@@ -138,36 +176,100 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   if (std::exchange(watched.infos, infos) >= infos && has_events) may_have_missed_ = true;
   // A Holdfast sends no event for the messages of a feed, and a gateway does not count the flushes
   // and swaps that came through another.
-  if (has_events && !info_field(info, "holdfast_version").empty()) may_have_missed_ = true;
+  if (has_events && watched.is_holdfast) may_have_missed_ = true;
+  check_writes(watched, info, is_first);
+  return {};
+}
+
+// Keys that expire do not count among the changes since the last save. A save sets the count to 0.
+// The count also grows with the keys that are left out, and only the feed can tell those apart. A
+// deletion in the feed is a client's if nothing can have expired in the imported databases.
+void SourceChanges::check_writes(Watched& watched, const std::string& info, bool is_first) {
+  const std::string writes(info_field(info, "rdb_changes_since_last_save"));
   const bool differs = std::exchange(watched.writes, writes) != writes && !is_first;
-  if (differs) written_ns_ = RealClock().mono_ns();
+  std::string expiries(watched.totals.expiring > 0 ? info_field(info, "expired_keys") : "");
+  for (const char* name : {"expired_subkeys", "expired_fields", "evicted_keys"}) {
+    expiries.append(" ").append(info_field(info, name));
+  }
+  const bool none_expired = std::exchange(watched.expiries, expiries) == expiries;
+  const std::optional<DbKey> deleted = std::exchange(watched.deleted, std::nullopt);
+  if (differs && deleted && none_expired) note_write(*deleted);
+  const bool is_named = std::exchange(watched.named_write, false);
+  const bool is_masked = watched.is_told() ? watched.masked_checks > 0 : !excluded_.empty();
+  if (differs && (is_named || !is_masked)) written_ns_ = RealClock().mono_ns();
+  if (differs && is_masked) watched.was_masked = true;
+  if (watched.masked_checks > 0) --watched.masked_checks;
+  const bool has_events = watched.feed != nullptr && !watched.feed->replicates();
   // A write before the subscription has no event, and needs none, because the scan comes later.
   const bool had_events = std::exchange(watched.had_events, has_events);
   if (had_events && !watched.heard && (watched.unheard_checks > 0 || (differs && writes != "0"))) {
     ++watched.unheard_checks;
   }
-  return {};
 }
 
-Result<std::map<int, uint64_t>> SourceChanges::databases_to_scan(size_t primary) {
-  HF_ASSERT(watched_[primary].checked);
-  if (!watched_[primary].is_gateway) return keys_at(primary);
+std::vector<SourceIdentity> SourceChanges::identities() const {
+  std::vector<SourceIdentity> all;
+  for (size_t i = 0; i < watched_.size() && watched_[i].checked; ++i) {
+    std::optional<SourceIdentity::Position>& at = all.emplace_back(watched_[i].identity).position;
+    if (at && source_.primaries()[i]->stream) {
+      at->offset = std::max(at->offset, watched_[i].feed->offset());
+    }
+  }
+  return all;
+}
+
+Status SourceChanges::note_database(int db) {
+  seen_databases_.insert(db);
+  if (databases_.at_target(db) < kDbCount) return {};
+  return Status::invalid(fmt::format(
+      "it has keys in database {}, and Holdfast has only {}; import one database at a time, and "
+      "that one with --db",
+      db, kDbCount));
+}
+
+Result<std::set<int>> SourceChanges::databases_to_scan(size_t primary) {
+  if (databases_.only >= 0) return std::set{databases_.only};
   SourceNodes::Node& node = *source_.primaries()[primary];
-  auto counts = ask_databases(node.client, node.db);
+  const auto counts = ask_databases(node.client, node.db);
   if (!counts.ok()) return at(primary, counts.status());
-  std::erase_if(counts.value(), [this](const auto& each) { return !databases_.has(each.first); });
-  return counts;
+  std::set<int> found;
+  for (const auto& [db, keys] : counts.value()) {
+    if (const Status noted = note_database(db); !noted.ok()) return at(primary, noted);
+    found.insert(db);
+  }
+  return found;
 }
 
 // The count of an older gateway is only that of its busiest node.
 bool SourceChanges::may_miss_writes() const {
   return std::ranges::any_of(watched_, [](const Watched& watched) {
-    const bool is_told = watched.feed != nullptr && (watched.feed->replicates() || watched.heard);
-    return (watched.writes.empty() || watched.is_gateway) && !is_told;
+    return (watched.writes.empty() || watched.is_gateway) && !watched.is_told();
   });
 }
 
-void SourceChanges::note_write() { written_ns_ = RealClock().mono_ns(); }
+bool SourceChanges::may_hide_writes() const {
+  return needs_events() && std::ranges::any_of(watched_, &Watched::was_masked);
+}
+
+void SourceChanges::note_write(const DbKey& key) {
+  constexpr size_t kShownWrites = 5;
+  constexpr int64_t kRecentNs = 5 * kNsPerSecond;
+  written_ns_ = RealClock().mono_ns();
+  std::erase_if(written_keys_, [&](const auto& each) {
+    return each.first == key || each.second < written_ns_ - kRecentNs;
+  });
+  if (written_keys_.size() == kShownWrites) written_keys_.pop_front();
+  written_keys_.emplace_back(key, written_ns_);
+}
+
+std::string SourceChanges::describe_writes() const {
+  if (written_keys_.empty()) return "the source names none";
+  std::set<std::string> names;
+  for (const auto& [key, at_ns] : written_keys_) {
+    names.insert(fmt::format("db{} {}", key.db, quoted(key.name, kQuotedBytes)));
+  }
+  return fmt::format("{}", fmt::join(names, ", "));
+}
 
 bool SourceChanges::needs_events() const {
   return std::ranges::any_of(watched_, [](const Watched& watched) {
@@ -187,6 +289,18 @@ KeyTotals SourceChanges::totals() const {
   for (const Watched& watched : watched_) {
     sum.keys += watched.totals.keys;
     sum.expiring += watched.totals.expiring;
+  }
+  return sum;
+}
+
+Result<KeyTotals> SourceChanges::count_imported() {
+  KeyTotals sum = totals();
+  std::map<int, std::vector<SourceNodes::Words>> by_database;
+  for (const DbKey& key : excluded_keys_) by_database[key.db].push_back({"PTTL", key.name});
+  for (const auto& [db, reads] : by_database) {
+    const auto times = source_.read(db, reads);
+    if (!times.ok()) return times.status();
+    for (const RespValue& time_left : times.value()) sum.subtract(time_left);
   }
   return sum;
 }

@@ -6,8 +6,11 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,7 +23,13 @@ namespace holdfast {
 
 class SourceChanges {
  public:
-  SourceChanges(SourceNodes& source, DatabaseChoice databases, Backlog& backlog);
+  // `excluded` has the patterns of the keys that are left out.
+  SourceChanges(SourceNodes& source, DatabaseChoice databases, std::vector<std::string> excluded,
+                Backlog& backlog);
+
+  bool excludes(std::string_view key) const;
+  // Whether this key of the source is imported. It remembers those that are excluded.
+  bool admit(int db, const std::string& key);
 
   // Each primary gets one feed. kNotFound: it does not allow this kind.
   Result<ChangeFeed*> replicate(size_t primary);
@@ -31,16 +40,26 @@ class SourceChanges {
   // Asks for the counters, and keeps the feeds alive. To be called about once a second.
   Status check();
 
-  // The number of keys in each database that is imported, as of the last check.
-  const std::map<int, uint64_t>& keys_at(size_t primary) const { return watched_[primary].keys; }
-  // Like keys_at(), but sure to lack no database. A gateway is asked anew.
-  Result<std::map<int, uint64_t>> databases_to_scan(size_t primary);
+  // The identities of the primaries at the last check, with the positions that their feeds have
+  // reached since. There are none before the first check.
+  std::vector<SourceIdentity> identities() const;
+  // The imported databases in which INFO, a scan or a feed has shown keys.
+  const std::set<int>& databases() const { return seen_databases_; }
+  // Asks a primary for all imported databases that may have keys.
+  Result<std::set<int>> databases_to_scan(size_t primary);
+  // The numbers of keys in INFO, as of the last check. Some servers give too few.
   KeyTotals totals() const;
-  // When a client's write was last noticed.
+  // Like totals(), but without the excluded keys, if those are few.
+  Result<KeyTotals> count_imported();
+  // When a client's write to an imported key was last noticed.
   int64_t written_ns() const { return written_ns_; }
   // Whether writes to some primary would go unnoticed, for lack of both a counter and a feed.
   bool may_miss_writes() const;
-  void note_write();
+  // Whether writes to keys that are left out may hide others from the counter of a scanned primary.
+  bool may_hide_writes() const;
+  void note_write(const DbKey& key);
+  // Names some of the keys that were written last.
+  std::string describe_writes() const;
   // Whether some primary has only keyspace events for a feed.
   bool needs_events() const;
   // Whether each primary has a feed, and none is known to have changed a key without naming it.
@@ -52,24 +71,39 @@ class SourceChanges {
 
  private:
   struct Watched {
+    bool is_told() const { return feed != nullptr && (feed->replicates() || heard); }
+
     std::unique_ptr<ChangeFeed> feed;
-    std::map<int, uint64_t> keys;
     KeyTotals totals;
     bool checked = false;
-    bool is_gateway = false;
-    std::string writes, flushes;  // its counters
-    uint64_t infos = 0;           // its count of INFO commands
-    bool had_events = false;      // The node was subscribed to at the last check.
-    bool heard = false;           // The node's feed has named a client's write.
-    int unheard_checks = 0;       // since its counter first showed one
+    bool is_holdfast = false, is_gateway = false;
+    SourceIdentity identity;
+    std::string writes, flushes, expiries;  // its counters
+    uint64_t infos = 0;                     // its count of INFO commands
+    bool had_events = false;                // The node was subscribed to at the last check.
+    bool heard = false;                     // The node's feed has named a client's write.
+    int unheard_checks = 0;                 // since its counter first showed one
+    // What its feed has named since the last check, of the keys that are imported.
+    bool named_write = false;
+    std::optional<DbKey> deleted;
+    int masked_checks = 0;    // For so many checks, other keys may explain a change of its counter.
+    bool was_masked = false;  // They have done so.
   };
 
+  Status take(size_t primary, Change change, std::span<const std::string_view> words);
   Status check(Watched& watched, const std::string& info);
+  void check_writes(Watched& watched, const std::string& info, bool is_first);
+  Status note_database(int db);
   Status at(size_t primary, const Status& status) const;
 
   SourceNodes& source_;
   const DatabaseChoice databases_;
+  const std::vector<std::string> excluded_;
   Backlog& backlog_;
+  std::set<int> seen_databases_;
+  std::set<DbKey> excluded_keys_;                       // the first that were met
+  std::deque<std::pair<DbKey, int64_t>> written_keys_;  // the last few, with their times
+  uint64_t commands_ = 0;
   std::vector<Watched> watched_;  // in the order of the source's primaries
   int64_t written_ns_;
   bool may_have_missed_ = false;  // Some command may have changed keys that nothing has named.

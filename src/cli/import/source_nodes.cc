@@ -2,27 +2,28 @@
 #include "cli/import/source_nodes.h"
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <set>
 #include <utility>
 
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "cli/key_scan.h"
+#include "cli/sentinels.h"
 #include "cli/shard_finder.h"
 #include "cli/value_comparison.h"
+#include "cli/wait.h"
 #include "node/info_reply.h"
+#include "resp/command_table.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/refusals.h"
+#include "server/all_commands.h"
 #include "store/key.h"
 
 namespace holdfast {
 namespace {
-
-const std::string& key_of_read(const SourceNodes::Words& words) {
-  return words[words[0] == "MEMORY" || words[0] == "XINFO" ? 2 : 1];
-}
 
 // "standalone", "cluster" or "sentinel", in a field that Valkey has renamed. A Holdfast is a
 // "holdfast", or a "node" of a cluster. Its gateway stands for one server, with all databases.
@@ -36,13 +37,131 @@ Result<std::string> ask_server_mode(RespClient& server) {
   return std::string(mode.empty() ? info_field(info.value().text, "server_mode") : mode);
 }
 
+Result<Address> address_from_sentinel(const std::string& host, const std::string& port_text) {
+  uint16_t port = 0;
+  if (parse_number(port_text, &port) == std::errc()) return Address::tcp(host, port);
+  return Status::unavailable("the Sentinel names no address");
+}
+
+// The reads that go to one node. If their offsets are wanted, an INFO comes before and after each
+// few. Redis mostly runs so few without a break, and the two offsets are then equal.
+class NodeReads {
+ public:
+  NodeReads(SourceNodes::Node& node, SourceNodes::Offsets* offsets)
+      : node_(node), offsets_(node.stream ? offsets : nullptr) {}
+
+  void add(size_t index, std::span<const std::string_view> words) {
+    if (indexes_.size() % kBetweenOffsets == 0) ask_offset();
+    indexes_.push_back(index);
+    append_command(&request_, words);
+  }
+  Status send(int db) {
+    ask_offset();
+    const Status selected = SourceNodes::select(node_, db);
+    return selected.ok() ? node_.client.send(request_) : selected;
+  }
+  Status receive(std::vector<RespValue>& answers) {
+    Result<Offset> before = receive_offset();
+    for (std::span<const size_t> rest = indexes_; before.ok() && !rest.empty();) {
+      const auto some = rest.first(std::min(rest.size(), kBetweenOffsets));
+      rest = rest.subspan(some.size());
+      for (const size_t index : some) {
+        Result<RespValue> answer = node_.client.receive_reply();
+        if (!answer.ok()) return answer.status();
+        answers[index] = std::move(answer.value());
+      }
+      const Offset first = before.value();
+      before = receive_offset();
+      const Offset last = before.ok() ? before.value() : Offset();
+      if (!node_.stream || !first || !last || *first > *last) continue;
+      for (const size_t index : some) {
+        if (!answers[index].error()) offsets_->at(index) = {*node_.stream, *first, *last};
+      }
+    }
+    return before.status();
+  }
+
+ private:
+  using Offset = std::optional<uint64_t>;
+  static constexpr size_t kBetweenOffsets = 64;
+
+  void ask_offset() {
+    if (offsets_ != nullptr) append_command(&request_, {"INFO", "replication"});
+  }
+  Result<Offset> receive_offset() {
+    if (offsets_ == nullptr) return Offset();
+    const Result<RespValue> info = node_.client.receive_reply();
+    if (!info.ok()) return info.status();
+    uint64_t offset = 0;
+    const std::string_view text = info_field(info.value().text, "master_repl_offset");
+    return parse_number(text, &offset) == std::errc() ? offset : Offset();
+  }
+
+  SourceNodes::Node& node_;
+  SourceNodes::Offsets* const offsets_;
+  std::string request_;
+  std::vector<size_t> indexes_;
+};
+
 }  // namespace
+
+// A master gets a new replication ID with its first replica. A replica keeps its process when a
+// full copy replaces its data.
+SourceIdentity SourceIdentity::of(std::string_view info) {
+  SourceIdentity identity;
+  for (const char* name : {"run_id", "master_replid", "master_replid2"}) {
+    const std::string_view id = info_field(info, name);
+    if (id.find_first_not_of('0') != id.npos) identity.ids.emplace_back(id);
+  }
+  identity.life =
+      info_field(info, info_field(info, "role") == "slave" ? "master_replid" : "run_id");
+  identity.logs_writes =
+      info_field(info, "aof_enabled") == "1" || !info_field(info, "holdfast_version").empty();
+  identity.started_empty = info_field(info, "rdb_last_load_keys_loaded") == "0" &&
+                           info_field(info, "aof_enabled") == "0" && !identity.logs_writes;
+  const auto position = [info](const char* id, const char* offset) -> std::optional<Position> {
+    Position at{std::string(info_field(info, id))};
+    const bool is_told = parse_number(info_field(info, offset), &at.offset) == std::errc();
+    return is_told && !at.id.empty() ? std::optional(at) : std::nullopt;
+  };
+  identity.position = position("master_replid", "master_repl_offset");
+  // INFO has the first byte that is not of the old stream.
+  identity.fork = position("master_replid2", "second_repl_offset");
+  if (identity.fork && identity.fork->offset > 0) --identity.fork->offset;
+  return identity;
+}
+
+// "id=7 addr=10.0.0.5:40312 name=health idle=0 cmd=set user=default"
+std::vector<std::string> writers_in_client_list(std::string_view list) {
+  constexpr int kMaxIdleS = 10;
+  std::vector<std::string> writers;
+  while (!list.empty()) {
+    const std::string_view line = list.substr(0, list.find('\n'));
+    list.remove_prefix(std::min(list.size(), line.size() + 1));
+    const auto field = [line](std::string_view name) {
+      const size_t at = line.find(name);
+      const std::string_view rest = at == line.npos ? "" : line.substr(at + name.size());
+      return rest.substr(0, rest.find(' '));
+    };
+    const std::string_view name = field(" cmd=");
+    const auto* command = all_commands().find_full(name);
+    const bool writes = name == "exec" || name == "eval" || name == "evalsha" || name == "fcall" ||
+                        (command != nullptr && (command->spec.flags & kWrite) != 0);
+    int idle_s = 0;
+    (void)parse_number(field(" idle="), &idle_s);
+    if (!writes || idle_s > kMaxIdleS) continue;
+    writers.push_back(fmt::format(
+        "{} (name {}, user {}, {})", quoted(field(" addr="), kQuotedBytes),
+        quoted(field(" name="), kQuotedBytes), quoted(field(" user="), kQuotedBytes), name));
+  }
+  return writers;
+}
 
 // --- where the primaries are ---
 
 Status SourceNodes::connect() {
   // The last guide may be cut off from the others, and know only an old layout.
-  if (guide_ != nullptr) std::ranges::rotate(guides_, guides_.begin() + 1);
+  if (guide_ != nullptr) guides_.rotate();
   guide_ = nullptr;
   primaries_.clear();
   by_slot_.assign(kSlotCount, nullptr);
@@ -59,20 +178,40 @@ Status SourceNodes::check_primaries() {
   if (!layout.ok()) return layout.status();
   std::set<std::string> before, now;
   for (const Node* node : primaries_) before.insert(node->address.to_string());
-  for (const SlotRange& range : layout.value()) now.insert(range.primary.to_string());
+  for (const ServedSlots& range : layout.value()) now.insert(range.nodes.front().to_string());
   if (now == before) return assign_slots(layout.value());
   return Status::unavailable(fmt::format("its primaries are now {}", fmt::join(now, " ")));
 }
 
-// Only the node that gives a slot away shows it, as "[SLOT->-ID]".
-Result<bool> SourceNodes::has_moving_slot() {
-  if (mode_ != "cluster") return false;
+// Only the node that gives a slot away shows it, as "[SLOT->-ID]". Likewise, only the Sentinel that
+// leads a failover shows that.
+Result<std::string> SourceNodes::describe_upheaval() {
+  for (const Address& sentinel : sentinels_) {
+    if (std::string failover = describe_failover(sentinel); !failover.empty()) return failover;
+  }
+  if (mode_ != "cluster") return std::string();
   for (Node* node : primaries_) {
     const Result<RespValue> nodes = node->client.ask({"CLUSTER", "NODES"});
     if (!nodes.ok()) return nodes.status();
-    if (nodes.value().text.find("->-") != std::string::npos) return true;
+    if (nodes.value().text.find("->-") != std::string::npos) {
+      return std::string("a slot is moving; 'redis-cli --cluster fix' ends a stuck move");
+    }
   }
-  return false;
+  return std::string();
+}
+
+// A Sentinel that cannot be asked must not hold up the import, since the others do without it too.
+std::string SourceNodes::describe_failover(const Address& sentinel) const {
+  std::string mode;
+  const auto client = connect_guide(sentinel, &mode);
+  const auto masters =
+      client.ok() ? client.value()->ask_ok({"SENTINEL", "MASTERS"}) : client.status();
+  if (!masters.ok()) return {};
+  for (const RespValue& master : masters.value().elements) {
+    if (master.field("name").text != master_ || !is_failing_over(master)) continue;
+    return fmt::format("the Sentinel {} has not finished its failover", sentinel.to_string());
+  }
+  return {};
 }
 
 Result<bool> SourceNodes::has_master() {
@@ -84,58 +223,75 @@ Result<bool> SourceNodes::has_master() {
   return false;
 }
 
-Result<SourceNodes::Words> SourceNodes::identify() {
-  Words ids;
+Result<std::vector<SourceIdentity>> SourceNodes::identify() {
+  std::vector<SourceIdentity> identities;
   for (Node* node : primaries_) {
     const Result<RespValue> info = node->client.ask_ok({"INFO", "all"});
     if (!info.ok()) return info.status();
-    for (const char* name : {"run_id", "master_replid", "master_replid2"}) {
-      const std::string_view id = info_field(info.value().text, name);
-      if (id.find_first_not_of('0') != id.npos) ids.emplace_back(id);
+    identities.push_back(SourceIdentity::of(info.value().text));
+  }
+  return identities;
+}
+
+Result<std::string> SourceNodes::describe_writers() {
+  constexpr size_t kShownWriters = 5;
+  Words shown;
+  for (Node* node : primaries_) {
+    const Result<RespValue> list = node->client.ask({"CLIENT", "LIST"});
+    if (!list.ok()) return list.status();
+    if (list.value().error()) return std::string("unknown, because CLIENT LIST is refused");
+    for (std::string& writer : writers_in_client_list(list.value().text)) {
+      if (shown.size() < kShownWriters) shown.push_back(std::move(writer));
     }
   }
-  return ids;
+  if (shown.empty()) return std::string("none in CLIENT LIST, but MONITOR would show them");
+  return fmt::format("{}", fmt::join(shown, ", "));
 }
 
 Status SourceNodes::assign_slots(const Layout& layout) {
-  for (const SlotRange& range : layout) {
-    const Result<Node*> node = node_at(range.primary);
+  for (const ServedSlots& range : layout) {
+    const Result<Node*> node = node_at(range.nodes.front());
     if (!node.ok()) return node.status();
     std::fill_n(by_slot_.begin() + range.first, range.last - range.first + 1, node.value());
   }
-  if (std::ranges::count(by_slot_, nullptr) == 0) return {};
-  return Status::unavailable("the cluster does not serve all slots; see its CLUSTER INFO");
+  const auto unserved = static_cast<size_t>(std::ranges::count(by_slot_, nullptr));
+  if (unserved == 0) return {};
+  return Status::unavailable(
+      fmt::format("the cluster serves only {} of {} slots; see its CLUSTER INFO",
+                  kSlotCount - unserved, kSlotCount));
 }
 
 Result<SourceNodes::Layout> SourceNodes::find_layout() {
-  Status problem;
-  for (size_t tries = guides_.size() + (guide_ == nullptr ? 0 : 1); tries > 0; --tries) {
-    const Status connected = guide_ == nullptr ? connect_guide(guides_.front()) : Status();
-    Result<Layout> layout = connected.ok() ? ask_guide() : connected;
-    if (layout.ok()) return layout;
-    if (problem.ok()) problem = layout.status();
-    guide_ = nullptr;
-    std::ranges::rotate(guides_, guides_.begin() + 1);
+  if (guide_ != nullptr) {
+    if (Result<Layout> layout = ask_guide(); layout.ok()) return layout;
+    guides_.rotate();
   }
-  return problem;
+  return guides_.ask_any<Layout>([this](const Address& at) {
+    auto guide = connect_guide(at, &mode_);
+    if (guide.ok()) guide_ = std::move(guide.value());
+    Result<Layout> layout = guide.ok() ? ask_guide() : guide.status();
+    if (!layout.ok()) guide_ = nullptr;
+    return layout;
+  });
 }
 
 // A Sentinel has a password of its own, or none, so it may refuse that of the master.
-Status SourceNodes::connect_guide(const Address& at) {
-  Credentials of_sentinel;
-  of_sentinel.tls = credentials_.tls;
+Result<std::unique_ptr<RespClient>> SourceNodes::connect_guide(const Address& at,
+                                                               std::string* mode) const {
+  Credentials of_sentinel = credentials_;
+  of_sentinel.user = of_sentinel.password = "";
   if (const char* password = std::getenv("SENTINEL_PASSWORD")) of_sentinel.password = password;
   Status refusal;
   for (const Credentials& credentials : {credentials_, of_sentinel}) {
-    guide_ = std::make_unique<RespClient>(credentials);
-    const Status connected = guide_->connect(at);
-    const Result<std::string> mode = connected.ok() ? ask_server_mode(*guide_) : connected;
-    if (mode.ok() && (refusal.ok() || mode.value() == "sentinel")) {
-      mode_ = mode.value();
-      return {};
+    auto guide = std::make_unique<RespClient>(credentials);
+    const Status connected = guide->connect(at);
+    const Result<std::string> told = connected.ok() ? ask_server_mode(*guide) : connected;
+    if (told.ok() && (refusal.ok() || told.value() == "sentinel")) {
+      *mode = told.value();
+      return guide;
     }
-    if (refusal.ok()) refusal = mode.status();
-    if (!is_access_denied(refusal.message())) break;
+    if (refusal.ok()) refusal = told.status();
+    if (refusal.code() != Code::kDenied) break;
   }
   return refusal;
 }
@@ -144,67 +300,60 @@ Result<SourceNodes::Layout> SourceNodes::ask_guide() {
   if (mode_ == "sentinel") return ask_sentinel();
   if (!master_.empty()) return Status::invalid("it is not a Sentinel; leave out --master");
   if (mode_ == "cluster") return ask_cluster();
-  if (mode_ == "node") {
+  if (mode_ == "node" && !stays_) {
     return Status::invalid("it is one node of a Holdfast cluster; give the port of a gateway");
   }
-  const Layout itself = {{0, kSlotCount - 1, guides_.front()}};
-  if (mode_ != "holdfast") return itself;
+  const Layout itself = {{0, kSlotCount - 1, {guide_->address()}}};
+  if (mode_ != "holdfast" || stays_) return itself;
   // Only the primary of a group serves all reads.
   const Result<RespValue> info = guide_->ask({"INFO", "replication"});
   if (!info.ok()) return info.status();
   if (info_field(info.value().text, "role") != "slave") return itself;
-  const Result<Address> primary = ShardFinder(guides_.front(), credentials_).primary(0);
+  const Result<Address> primary = ShardFinder(guide_->address(), credentials_).primary(0);
   if (!primary.ok()) return primary.status();
-  add_guide(primary.value());
-  return Layout{{0, kSlotCount - 1, primary.value()}};
+  guides_.add(primary.value());
+  return Layout{{0, kSlotCount - 1, {primary.value()}}};
 }
 
+// SENTINEL MASTERS has the old master until all replicas follow the new one, which can take
+// minutes. Clients ask by name, and are sent to the new master as soon as it is promoted.
 Result<SourceNodes::Layout> SourceNodes::ask_sentinel() {
-  const auto address_of = [](const RespValue& server) {
-    return Address::parse(server.field("ip").text + ":" + server.field("port").text);
-  };
   const Result<RespValue> masters = guide_->ask_ok({"SENTINEL", "MASTERS"});
   if (!masters.ok()) return masters.status();
   std::vector<std::string> names;
   for (const RespValue& one : masters.value().elements) names.push_back(one.field("name").text);
   if (master_.empty() && names.size() == 1) master_ = names.front();
-  const size_t at = std::ranges::find(names, master_) - names.begin();
-  if (at == names.size()) {
+  if (std::ranges::count(names, master_) == 0) {
     return Status::invalid(fmt::format(
         "it is a Sentinel; choose one of its masters with --master: {}", fmt::join(names, " ")));
   }
   const Result<RespValue> others = guide_->ask({"SENTINEL", "SENTINELS", master_});
   if (!others.ok()) return others.status();
+  sentinels_ = {guide_->address()};
   for (const RespValue& other : others.value().elements) {
-    if (const Result<Address> address = address_of(other); address.ok()) add_guide(address.value());
-  }
-  const Result<Address> master = address_of(masters.value().elements[at]);
-  if (!master.ok()) return master.status();
-  return Layout{{0, kSlotCount - 1, master.value()}};
-}
-
-// Each range of CLUSTER SLOTS has its first and last slot, its primary, and then its replicas.
-Result<SourceNodes::Layout> SourceNodes::ask_cluster() {
-  const Result<RespValue> ranges = guide_->ask_ok({"CLUSTER", "SLOTS"});
-  if (!ranges.ok()) return ranges.status();
-  Layout layout;
-  for (const RespValue& range : ranges.value().elements) {
-    for (size_t i = 2; i < range.elements.size(); ++i) {
-      const std::vector<RespValue>& node = range.elements[i].elements;
-      const auto first = static_cast<size_t>(range.elements[0].number);
-      const auto last = static_cast<size_t>(range.elements[1].number);
-      if (node.size() < 2 || first > last || last >= kSlotCount) break;
-      const Address at = Address::tcp(node[0].text.empty() ? guides_.front().host : node[0].text,
-                                      static_cast<uint16_t>(node[1].number));
-      add_guide(at);
-      if (i == 2) layout.push_back({first, last, at});
+    const auto address = address_from_sentinel(other.field("ip").text, other.field("port").text);
+    if (!address.ok()) continue;
+    guides_.add(address.value());
+    if (other.field("flags").text.find("s_down") == std::string::npos) {
+      sentinels_.push_back(address.value());
     }
   }
-  return layout;
+  const Result<RespValue> named = guide_->ask_ok({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", master_});
+  if (!named.ok()) return named.status();
+  const std::vector<RespValue>& parts = named.value().elements;
+  if (parts.size() != 2) return Status::unavailable("the Sentinel names no master");
+  const Result<Address> master = address_from_sentinel(parts[0].text, parts[1].text);
+  if (!master.ok()) return master.status();
+  return Layout{{0, kSlotCount - 1, {master.value()}}};
 }
 
-void SourceNodes::add_guide(const Address& at) {
-  if (std::ranges::count(guides_, at.to_string(), &Address::to_string) == 0) guides_.push_back(at);
+Result<SourceNodes::Layout> SourceNodes::ask_cluster() {
+  Result<Layout> layout = ask_slots(*guide_);
+  if (!layout.ok()) return layout;
+  for (const ServedSlots& range : layout.value()) {
+    for (const Address& node : range.nodes) guides_.add(node);
+  }
+  return layout;
 }
 
 Result<SourceNodes::Node*> SourceNodes::node_at(const Address& at) {
@@ -214,7 +363,7 @@ Result<SourceNodes::Node*> SourceNodes::node_at(const Address& at) {
   }
   auto node = std::make_unique<Node>(at, credentials_);
   if (const Status connected = node->client.connect(at); !connected.ok()) return connected;
-  node->client.wait_up_to(kLongestReadS);
+  node->client.wait_up_to(request_limit_s(kLongestReadS, timeout_s_));
   node->client.expect_replies_of(kLargestElement);
   // Where the source knows this, reads do not change which keys it evicts.
   const Result<RespValue> untouched = node->client.ask({"CLIENT", "NO-TOUCH", "ON"});
@@ -240,45 +389,44 @@ Result<bool> SourceNodes::allows(const Words& read) {
   return !answer.value().error() || !has_error_code(answer.value().text, {"ERR", "NOPERM"});
 }
 
-Result<std::vector<RespValue>> SourceNodes::read(int db, std::span<const Words> reads) {
-  std::vector<Node*> asked;
-  std::map<Node*, std::string> requests;
+Result<std::vector<RespValue>> SourceNodes::read(int db, std::span<const Words> reads,
+                                                 Offsets* offsets) {
+  if (offsets != nullptr) offsets->assign(reads.size(), std::nullopt);
+  std::map<Node*, NodeReads> by_node;
   std::vector<std::string_view> views;
-  for (const Words& words : reads) {
-    asked.push_back(&owner_of(key_of_read(words)));
-    views.assign(words.begin(), words.end());
-    append_command(&requests[asked.back()], views);
+  for (size_t i = 0; i < reads.size(); ++i) {
+    Node& node = owner_of(key_of_read(reads[i]));
+    views.assign(reads[i].begin(), reads[i].end());
+    by_node.try_emplace(&node, node, offsets).first->second.add(i, views);
   }
-  for (const auto& [node, request] : requests) {
-    Status sent = select(*node, db);
-    if (sent.ok()) sent = node->client.send(request);
-    if (!sent.ok()) return sent;
+  for (auto& [node, its_reads] : by_node) {
+    if (const Status sent = its_reads.send(db); !sent.ok()) return sent;
   }
-  std::vector<RespValue> answers;
-  answers.reserve(reads.size());
-  for (Node* node : asked) {
-    Result<RespValue> answer = node->client.receive_reply();
-    if (!answer.ok()) return answer.status();
-    answers.push_back(std::move(answer.value()));
+  std::vector<RespValue> answers(reads.size());
+  for (auto& [node, its_reads] : by_node) {
+    if (const Status received = its_reads.receive(answers); !received.ok()) return received;
   }
   for (size_t i = 0; i < reads.size(); ++i) {
     if (!answers[i].error()) continue;
     const Status followed = follow_redirects(db, reads[i], &answers[i]);
     if (!followed.ok()) return followed;
-    if (answers[i].error() && !has_changed(answers[i])) {
-      return Status::unavailable(reads[i][0] + ": " + answers[i].text);
-    }
+    const Status refusal = answers[i].status();
+    if (refusal.ok() || has_changed(answers[i])) continue;
+    if (reads[i][0] == "DUMP" && refusal.code() == Code::kInvalid) continue;
+    return refusal_of_read(reads[i], answers[i]);
   }
   return answers;
 }
 
 // Two nodes redirect to each other for a moment while a slot changes its owner.
 Status SourceNodes::follow_redirects(int db, const Words& words, RespValue* answer) {
-  constexpr int kMaxRedirects = 100, kAtOnce = 2, kRedirectPauseMs = 20;
-  for (int redirects = 0; redirects < kMaxRedirects && answer->error(); ++redirects) {
+  constexpr int kAtOnce = 2;
+  Wait wait("the source to agree on the owner of a slot", {.seconds = 2, .max_pause_ms = 20});
+  for (int redirects = 0; answer->error(); ++redirects) {
     const std::optional<Redirect> to = parse_redirect(answer->text);
     if (!to || to->address.port == 0) break;
-    if (redirects >= kAtOnce) ::poll(nullptr, 0, kRedirectPauseMs);
+    const Status waited = redirects < kAtOnce ? Status() : wait.pause_after(answer->status());
+    if (!waited.ok()) return waited;
     const Result<Node*> node = node_at(to->address);
     Status ready = node.ok() ? select(*node.value(), db) : node.status();
     if (ready.ok() && to->asks) ready = node.value()->client.ask_ok({"ASKING"}).status();

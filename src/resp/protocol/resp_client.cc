@@ -10,6 +10,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <openssl/x509v3.h>
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -22,12 +23,14 @@
 #include "base/net/keepalive.h"
 #include "base/text/parse_number.h"
 #include "resp/protocol/append_command.h"
+#include "resp/protocol/refusal_status.h"
 
 namespace holdfast {
 namespace {
 
 constexpr size_t kChunkBytes = 64 << 10;
 constexpr int kMaxDepth = 128;
+constexpr int kUntoldSilenceS = 5;
 
 // The same files have other names on the command line.
 Status as_flags(const Status& refusal, const std::string& prefix) {
@@ -41,7 +44,7 @@ Status as_flags(const Status& refusal, const std::string& prefix) {
 }
 
 void limit_steps(int fd, int seconds) {
-  const timeval limit{seconds, 0};
+  const timeval limit{std::min(seconds, kUntoldSilenceS), 0};
   ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 }
@@ -50,9 +53,22 @@ bool is_wrong_name(long verdict) {
   return verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH;
 }
 
-// The verdict stays with the connection, so the name can be reported afterwards.
-int accept_any_name(int accepted, X509_STORE_CTX* chain) {
-  return accepted != 0 || is_wrong_name(X509_STORE_CTX_get_error(chain)) ? 1 : 0;
+// Accepts a wrong name if the credentials allow it. Unless the certificate has the given host, the
+// verdict stays with the connection, so that the name can be reported afterwards.
+int verify_name(int accepted, X509_STORE_CTX* chain) {
+  if (accepted != 0 || !is_wrong_name(X509_STORE_CTX_get_error(chain))) return accepted;
+  const auto* ssl = static_cast<const SSL*>(
+      X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  const Credentials& credentials =
+      static_cast<const RespClient*>(SSL_get_app_data(ssl))->credentials();
+  std::string_view name = credentials.given_host;
+  if (name.ends_with('.')) name.remove_suffix(1);
+  if (name.empty() ||
+      X509_check_host(X509_STORE_CTX_get0_cert(chain), name.data(), name.size(), 0, nullptr) != 1) {
+    return credentials.check_names ? 0 : 1;
+  }
+  X509_STORE_CTX_set_error(chain, X509_V_OK);
+  return 1;
 }
 
 // A tool may make many connections, and one warning is enough.
@@ -63,6 +79,19 @@ void warn_of_name(const std::string& host, const std::string& options) {
                "holdfast: warning: the certificate of %s does not name that host, so another "
                "server could pose as it; %scheck-names refuses such a certificate\n",
                host.c_str(), options.c_str());
+}
+
+Status socket_failure(const std::string& what, int error) {
+  return Status::unavailable(Status::from_errno(what, error).message());
+}
+
+// Waiting does not help if we refuse the server's certificate, or if it sends an alert about ours.
+Status tls_status(const SSL* ssl) {
+  const int reason = ERR_GET_REASON(ERR_peek_last_error());
+  const bool is_alert =
+      reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX;
+  const bool is_denied = is_alert || reason == SSL_R_CERTIFICATE_VERIFY_FAILED;
+  return {is_denied ? Code::kDenied : Code::kUnavailable, tls_failure(ssl)};
 }
 
 Status no_resp() { return Status::unavailable("the reply is not in the Redis protocol"); }
@@ -119,6 +148,8 @@ int connect_to_first(const std::vector<SocketAddress>& candidates, int seconds) 
   return connected;
 }
 
+Status RespValue::status() const { return error() ? refusal_status(text) : Status(); }
+
 const RespValue& RespValue::field(std::string_view name) const {
   static const RespValue none;
   for (size_t i = 0; i + 1 < elements.size(); i += 2) {
@@ -142,6 +173,7 @@ Result<Credentials> ServerChoice::credentials() const {
   if (!tls && !check_names && options == TlsOptions()) return credentials;
   credentials.check_names = check_names;
   credentials.warns_of_names = true;
+  if (source) credentials.given_host = host;
   if (cert_file.empty() && !key_file.empty()) {
     return Status::invalid(prefix + "key: needs " + prefix + "cert, too");
   }
@@ -170,7 +202,7 @@ Status RespClient::connect(const Address& address) {
   const Result<std::vector<SocketAddress>> found = resolve(address, false);
   if (!found.ok()) return Status::unavailable(found.status().message());
   fd_ = connect_to_first(found.value(), seconds_);
-  if (fd_ < 0) return Status::from_errno("connect to " + where, errno);
+  if (fd_ < 0) return socket_failure("connect to " + where, errno);
   limit_steps(fd_, seconds_);
   apply_keepalive(fd_, 15);  // A subscriber, for one, waits without a limit.
   // The end of a batch must not wait until the server acknowledges the batch before.
@@ -184,8 +216,7 @@ Status RespClient::connect(const Address& address) {
   if (user.empty() && password.empty()) return {};
   const std::vector<std::string_view> words = auth_command(user, password);
   const Result<RespValue> authenticated = ask(std::vector<std::string>(words.begin(), words.end()));
-  if (!authenticated.ok()) return authenticated.status();
-  return authenticated.value().error() ? Status::unavailable(authenticated.value().text) : Status();
+  return authenticated.ok() ? authenticated.value().status() : authenticated.status();
 }
 
 Result<RespValue> RespClient::ask(const std::vector<std::string>& words) {
@@ -198,8 +229,8 @@ Result<RespValue> RespClient::ask(const std::vector<std::string>& words) {
 Result<RespValue> RespClient::ask_ok(const std::vector<std::string>& words) {
   Result<RespValue> answer = ask(words);
   if (answer.ok() && !answer.value().error()) return answer;
-  const std::string why = answer.ok() ? answer.value().text : answer.status().message();
-  return Status::unavailable(words[0] + ": " + why);
+  const Status why = answer.ok() ? answer.value().status() : answer.status();
+  return Status(why.code(), words[0] + ": " + why.message());
 }
 
 void RespClient::wait_up_to(int seconds) {
@@ -221,26 +252,27 @@ Result<std::string> RespClient::receive_some() {
   return std::exchange(buffer_, {});
 }
 
-Status RespClient::receive_copy(const std::function<Status(std::string_view part)>& write) {
-  constexpr std::string_view kHead = "$EOF:";
-  constexpr size_t kMarkBytes = 40;
-  const Result<std::string> head = line();
-  if (!head.ok()) return Status::unavailable(head.status().message());
-  if (!head.value().starts_with(kHead) || head.value().size() != kHead.size() + kMarkBytes) {
-    return Status::invalid("the server sends no copy: " + head.value());
-  }
-  const std::string mark = head.value().substr(kHead.size());
-  std::string kept;  // its end may be the beginning of the mark
+Status RespClient::receive_line(SyncReader& sync) {
   while (true) {
-    const Result<std::string> part = receive_some();
-    if (!part.ok()) return Status::unavailable(part.status().message());
-    kept += part.value();
-    const bool ends = kept.ends_with(mark);
-    const size_t size = kept.size() - std::min(kept.size(), kMarkBytes);
-    const Status written = write(std::string_view(kept).substr(0, size));
-    if (!written.ok() || ends) return written;
-    kept.erase(0, size);
+    std::string_view input = unread();
+    const std::string_view next = SyncReader::take_line(&input);
+    taken_ = buffer_.size() - input.size();
+    if (!next.empty()) return sync.read_line(next);
+    if (const Status status = receive(); !status.ok()) return status;
   }
+}
+
+Status RespClient::receive_copy(SyncReader& sync,
+                                const std::function<Status(std::string_view part)>& write) {
+  Status status;
+  while (status.ok() && sync.stage() < SyncReader::Stage::kCopy) status = receive_line(sync);
+  while (status.ok() && sync.stage() == SyncReader::Stage::kCopy) {
+    std::string_view input = unread();
+    status = write(sync.read_copy(&input));
+    taken_ = buffer_.size() - input.size();
+    if (status.ok() && sync.stage() == SyncReader::Stage::kCopy) status = receive();
+  }
+  return status;
 }
 
 bool RespClient::has_more_within(int64_t ms) const {
@@ -252,7 +284,9 @@ bool RespClient::has_more_within(int64_t ms) const {
 Status RespClient::begin_tls(const std::string& host) {
   std::signal(SIGPIPE, SIG_IGN);  // which OpenSSL causes when the server has gone
   ssl_.reset(SSL_new(credentials_.tls->get()));
-  SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER, credentials_.check_names ? nullptr : accept_any_name);
+  SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER, verify_name);
+  SSL_set_app_data(ssl_.get(), this);
+  set_dialled_host(ssl_.get(), credentials_.given_host, false);  // for SNI, if `host` is an address
   set_dialled_host(ssl_.get(), host, true);
   SSL_set_fd(ssl_.get(), fd_);
   ERR_clear_error();
@@ -262,29 +296,50 @@ Status RespClient::begin_tls(const std::string& host) {
     if (has_wrong_name && credentials_.warns_of_names) warn_of_name(host, credentials_.options);
     return {};
   }
-  const std::string why = tls_failure(ssl_.get());
+  const Status why = tls_status(ssl_.get());
   ssl_.reset();
+  std::string advice;
   if (has_wrong_name && credentials_.check_names) {
-    return Status::unavailable(why + "; connect by a name or address that the certificate lists");
+    advice = "; connect by a name or address that the certificate lists";
+  } else if (credentials_.tls->files().ca.empty()) {
+    advice = "; name its certificate authority with " + credentials_.options + "cacert";
   }
-  const bool unknown = credentials_.tls->files().ca.empty();
-  return Status::unavailable(
-      why +
-      (unknown ? "; name its certificate authority with " + credentials_.options + "cacert" : ""));
+  return {why.code(), why.message() + advice};
+}
+
+// The socket's own limit has passed. An error means that the step's limit has passed too.
+Status RespClient::note_silence() {
+  silent_s_ += kUntoldSilenceS;
+  if (silent_s_ >= seconds_) {
+    return Status::unavailable("no answer within " + std::to_string(seconds_) + " s");
+  }
+  if (silent_s_ == kUntoldSilenceS) {
+    std::fprintf(stderr, "waiting up to %d s for an answer from %s\n", seconds_,
+                 address_.to_string().c_str());
+  }
+  return {};
 }
 
 Status RespClient::send(std::string_view bytes) {
-  if (ssl_ != nullptr) {
-    ERR_clear_error();
-    const int size = static_cast<int>(bytes.size());
-    if (SSL_write(ssl_.get(), bytes.data(), size) == size) return {};
-    return Status::unavailable("send: " + tls_failure(ssl_.get()));
-  }
   while (!bytes.empty()) {
-    const ssize_t sent = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (sent < 0 && errno == EINTR) continue;
-    if (sent <= 0) return Status::from_errno("send", errno);
-    bytes.remove_prefix(static_cast<size_t>(sent));
+    ssize_t sent = 0;
+    errno = 0;
+    if (ssl_ == nullptr) {
+      sent = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    } else {
+      ERR_clear_error();
+      const int size = static_cast<int>(std::min(bytes.size(), kChunkBytes));
+      sent = SSL_write(ssl_.get(), bytes.data(), size);
+      if (sent <= 0 && ERR_peek_last_error() != 0) return tls_status(ssl_.get());
+    }
+    if (sent > 0) {
+      silent_s_ = 0;
+      bytes.remove_prefix(static_cast<size_t>(sent));
+    } else if (errno == EAGAIN) {
+      if (const Status waits = note_silence(); !waits.ok()) return waits;
+    } else if (errno != EINTR) {
+      return socket_failure("send", errno == 0 ? EPIPE : errno);
+    }
   }
   return {};
 }
@@ -297,20 +352,19 @@ Status RespClient::receive() {
   } else {
     ERR_clear_error();
     got = SSL_read(ssl_.get(), chunk.data(), static_cast<int>(chunk.size()));
-    if (got <= 0 && ERR_peek_last_error() != 0) return Status::unavailable(tls_failure(ssl_.get()));
+    if (got <= 0 && ERR_peek_last_error() != 0) return tls_status(ssl_.get());
   }
   if (got < 0 && errno == EINTR) return {};
-  if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-    return Status::unavailable("no answer within " + std::to_string(seconds_) + " s");
-  }
+  if (got < 0 && errno == EAGAIN) return note_silence();
   if (got <= 0 && ssl_ == nullptr && !std::exchange(heard_, true)) {
     return Status::unavailable(
         "the server closed the connection at once; if it requires TLS, add " +
         credentials_.options + "tls");
   }
-  if (got < 0) return Status::from_errno("receive", errno);
+  if (got < 0) return socket_failure("receive", errno);
   if (got == 0) return Status::unavailable("the server closed the connection");
   heard_ = true;
+  silent_s_ = 0;
   received_bytes_ += static_cast<uint64_t>(got);
   buffer_.erase(0, std::exchange(taken_, 0));
   buffer_.append(chunk.data(), static_cast<size_t>(got));

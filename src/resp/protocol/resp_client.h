@@ -1,5 +1,8 @@
 // RespClient: asks a running server, for subcommands. It blocks: it runs in a process without a
-// reactor. Each step has a limit of time, and each reply one of bytes.
+// reactor. Each step has a limit of time, and each reply one of bytes. A step that may take
+// more than five seconds says on standard error what it is waiting for.
+//
+// A connection that fails gives kUnavailable, and a refused login or certificate gives kDenied.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +17,7 @@
 #include "base/net/socket_address.h"
 #include "base/net/tls_context.h"
 #include "base/status.h"
+#include "resp/protocol/sync_reader.h"
 
 namespace holdfast {
 
@@ -25,6 +29,8 @@ struct RespValue {
   std::vector<RespValue> elements;
 
   bool error() const { return type == '-'; }
+  // Ok unless this is an error reply, which gets the code of refusal_status().
+  Status status() const;
   // Of a map, which is an array here. Empty, if it has none.
   const RespValue& field(std::string_view name) const;
 };
@@ -37,6 +43,9 @@ struct Credentials {
   std::string options = "--";             // what they begin with on the command line
   bool check_names = false;     // a server's certificate must name the host that was dialled
   bool warns_of_names = false;  // Otherwise the first certificate that does not is reported.
+  // A certificate may have this name instead. The nodes of a managed Redis Cluster announce their
+  // addresses, but share one certificate with the name that the user knows.
+  std::string given_host = {};
 };
 
 // Which server a subcommand asks, and how.
@@ -79,16 +88,17 @@ class RespClient {
   void expect_replies_of(size_t bytes) { most_reply_bytes_ = bytes; }
   // An error reply is a value.
   Result<RespValue> ask(const std::vector<std::string>& words);
-  // An error reply is an error. Each error names the command.
+  // An error reply becomes its status(). Each error names the command.
   Result<RespValue> ask_ok(const std::vector<std::string>& words);
   // The halves of ask(), for who sends more before it looks at the answers.
   Status send(std::string_view requests);
   Result<RespValue> receive_reply();
   // For what is no reply: whatever has come, or comes next.
   Result<std::string> receive_some();
-  // The answer to SYNC or PSYNC, an RDB file between a line that names a mark and the mark. Gives
-  // `write` the file, a part at a time, until that is not ok. kUnavailable: the connection broke.
-  Status receive_copy(const std::function<Status(std::string_view part)>& write);
+  // Reads the next line of the answer to SYNC or PSYNC, which takes `sync` to its next stage.
+  Status receive_line(SyncReader& sync);
+  // Reads the rest of that answer, and gives `write` the RDB file in parts until it fails.
+  Status receive_copy(SyncReader& sync, const std::function<Status(std::string_view part)>& write);
   // Something has come, or does so in that time.
   bool has_more_within(int64_t ms) const;
   uint64_t received_bytes() const { return received_bytes_; }
@@ -96,6 +106,7 @@ class RespClient {
  private:
   Status begin_tls(const std::string& host);
   Status receive();
+  Status note_silence();
   std::string_view unread() const { return std::string_view(buffer_).substr(taken_); }
   Result<std::string> line();
   Status read(RespValue* value, int depth);
@@ -104,6 +115,7 @@ class RespClient {
   Address address_;
   int fd_ = -1;
   int seconds_ = 5;
+  int silent_s_ = 0;  // since the server last took or sent a byte
   size_t most_reply_bytes_ = 16 << 20;
   bool heard_ = false;  // something has come
   Status lost_;         // why a reply did not come: what comes later answers older questions

@@ -485,7 +485,8 @@ TEST_CASE("backup files: a folder that cannot be listed does not pass for an emp
   for (const char* folder : {"archive/", "archive/packs"}) {
     UnlistedDisk broken(disk, folder);
     const std::unique_ptr<ObjectStore> store = open_object_store(broken, "archive");
-    CHECK(ArchiveReader(*store, "archive").open().code() == Code::kIo);
+    ArchiveReader reader(*store, "archive", ArchiveReader::Retries::kByCaller);
+    CHECK(reader.open().code() == Code::kIo);
   }
 }
 

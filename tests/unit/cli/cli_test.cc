@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/version.h"
-#include "cli/status_command.h"
+#include "cli/status/cluster_survey.h"
+#include "cli/status/status_command.h"
 #include "gateway/gateway_info.h"
 #include "node/config/config.h"
-#include "node/dashboard/cluster_status.h"
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"
 
@@ -31,6 +31,15 @@ T parsed(std::vector<const char*> args) {
 }
 
 }  // namespace
+
+TEST_CASE("cli: found and relabel") {
+  CHECK(parsed<FoundCommand>({"found", "--seconds", "5"}).seconds == 5);
+  const auto relabel = parsed<RelabelCommand>({"relabel", "staging", "a.yaml"});
+  CHECK(relabel.name == "staging");
+  CHECK(relabel.of.config_path == "a.yaml");
+  CHECK(std::holds_alternative<RefuseCommand>(parse({"relabel"})));
+  CHECK(std::holds_alternative<RefuseCommand>(parse({"relabel", ""})));
+}
 
 TEST_CASE("cli: a configuration and its overrides") {
   CHECK(parsed<RunCommand>({"a.yaml"}).config_path == "a.yaml");

@@ -45,17 +45,46 @@ TEST_CASE("import: URLs as people write them") {
 
 TEST_CASE("import: a large key is replayed until a change needs a copy") {
   const DbKey key{0, "list"};
-  const std::vector<std::string_view> push = {"RPUSH", "list", "x"};
+  const Backlog::Step push{.words = {"rpush", "list", "x"}};
   Backlog backlog;
-  backlog.replaced(key, true);
-  backlog.add(key, push, 1);
-  CHECK(backlog.take(10, 2).replays.at(key).size() == 1);
-  backlog.add(key, push, 3);
+  backlog.loaded(key, true);
+  backlog.add(key, push, 0, 1);
+  CHECK(backlog.take(10, 2).replays.at(0).at("list").size() == 1);
+  backlog.add(key, push, 0, 3);
   backlog.add(key, 4);
-  backlog.add(key, push, 5);
+  backlog.add(key, push, 0, 5);
   const Backlog::Work work = backlog.take(10, 6);
   CHECK(work.replays.empty());
   CHECK(work.copies.at(0) == std::vector<std::string>{"list"});
+}
+
+TEST_CASE("import: only the commands that a copy is sure to lack are replayed") {
+  const DbKey key{0, "list"};
+  const auto after_command_at = [&key](uint64_t offset) {
+    Backlog backlog;
+    backlog.add(key, 1);
+    backlog.forget(key);
+    backlog.copied(key, {.primary = 0, .first = 100, .last = 200});
+    backlog.reached(1, 500);
+    backlog.add(key, {.words = {"lpop", "list"}}, offset, 2);
+    const Backlog::Work work = backlog.take(10, 3);
+    if (!work.copies.empty()) return std::string("copied");
+    return std::string(work.replays.at(0).at("list").empty() ? "dropped" : "replayed");
+  };
+  CHECK(after_command_at(100) == "dropped");
+  CHECK(after_command_at(101) == "copied");
+  CHECK(after_command_at(200) == "copied");
+  CHECK(after_command_at(201) == "replayed");
+}
+
+TEST_CASE("import: a key that changes while its pieces are copied is not in step") {
+  const DbKey key{0, "list"};
+  const Backlog::Step pop{.words = {"lpop", "list"}};
+  Backlog backlog;
+  backlog.add(key, pop, 50, 1);
+  backlog.copied(key, {.last = 100});
+  backlog.add(key, pop, 150, 2);
+  CHECK(backlog.take(10, 3).replays.empty());
 }
 
 TEST_CASE("import: a key that rests counts as lag, and is copied afterwards") {

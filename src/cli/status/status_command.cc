@@ -1,5 +1,5 @@
 // See status_command.h.
-#include "cli/status_command.h"
+#include "cli/status/status_command.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -11,10 +11,10 @@
 #include "base/net/net.h"
 #include "base/text/escape.h"
 #include "base/text/json_writer.h"
-#include "cli/group_status.h"
 #include "cli/shard_finder.h"
+#include "cli/status/cluster_survey.h"
+#include "cli/status/group_status.h"
 #include "cli/upgrade_command.h"
-#include "node/dashboard/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "resp/protocol/resp_client.h"
@@ -27,7 +27,7 @@ namespace {
 // A number as JSON has it, of a field that never is anything else.
 bool is_figure(std::string_view name, std::string_view value) {
   constexpr size_t kMostDigits = 20;
-  if (name == "redis_git_sha1" || name == "redis_build_id") return false;
+  if (name == "redis_git_sha1" || name == "redis_build_id" || name == "identity") return false;
   if (value.starts_with('-')) value.remove_prefix(1);
   const size_t point = std::min(value.find('.'), value.size());
   const auto is_digits = [](std::string_view text) {
@@ -167,7 +167,7 @@ int run_status(const StatusCommand& command) {
     }
     if (is_gateway && releases.empty()) {
       const Result<RespValue> own = behind.ask_ok({"INFO"});
-      if (own.ok()) releases.push_back(NodeRelease::from_info("server", own.value().text));
+      if (own.ok()) releases.push_back(release_in_info("server", own.value().text));
     }
     group = ask_group_status(is_gateway ? behind : client);
     // A learner that has all data is no problem to itself or its primary, but has no vote yet.
@@ -188,7 +188,7 @@ int run_status(const StatusCommand& command) {
     }
   }
   if (notes.empty()) notes = info_list(text, "note");
-  if (releases.empty()) releases.push_back(NodeRelease::from_info("server", text));
+  if (releases.empty()) releases.push_back(release_in_info("server", text));
   if (command.json) {
     // "server" has had texts only since its first version: scripts compare them.
     const auto list = [](const std::vector<std::string>& texts) {

@@ -1,5 +1,5 @@
 // See group_status.h.
-#include "cli/group_status.h"
+#include "cli/status/group_status.h"
 
 #include <fmt/format.h>
 
