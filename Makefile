@@ -126,7 +126,7 @@ TEST_OBJ := $(call objects,$(TEST_SRC))
 .PHONY: all build build-all help deps run demo cluster test ci test-all check unit integration clients crash failover moves upgrade \
 	mutants cost sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench soak wal-bench lint tidy format reference \
 	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
-	install static static-program toolchain deb packages apt-repository image packages-test chart-test
+	rehearsal install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
 all: build
 ifeq ($(B),build/release)
@@ -313,7 +313,7 @@ test: ## unit tests, simulators, power cuts, and the promises of the README; nee
 	@scripts/deps.sh --test
 	@scripts/test.sh
 
-ci: deps test ## what a change must pass: also lint, sanitizers, clients, the manual and an upgrade
+ci: deps test ## what a change must pass: also lint, sanitizers, clients, the manual, an upgrade and a rehearsal
 	@scripts/test.sh --ci
 
 test-all: deps ## what a release must pass: `make ci` and all the rest; it goes on where it stopped, or runs the steps in ONLY
@@ -360,7 +360,8 @@ moves: build ## slots move, ROUNDS times, and a process is killed within KILLS m
 upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
 	@for commit in $(if $(HOLDFAST_OLD),given,$$(scripts/released_version.sh --list)); do \
 	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
-	  HOLDFAST_EVERY_WAY=1 HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
+	  HOLDFAST_EVERY_WAY=1 HOLDFAST_OLD=$$old HOLDFAST_TEST_JOBS=1 HOLDFAST_TEST_TIMEOUT=0 \
+	    tests/integration/run.sh upgrade || exit; done
 
 mutants: ## each forbidden mistake, made alone: a test must fail
 	@scripts/mutants.sh $(ONLY)
@@ -522,6 +523,9 @@ docs-check: build ## run the commands of the README and the manual as they are w
 	@scripts/deps.sh curl prometheus
 	@scripts/docs_check.sh
 	@tests/integration/run.sh command_reference
+
+rehearsal: build-all ## a team's first year by the manual, beside stock Redis and real applications; ONLY=group or ONLY=cluster
+	@for shape in $(or $(ONLY),group cluster); do tests/rehearsal/run.sh $$shape || exit; done
 
 clean: ## remove what was built
 	@rm -rf build

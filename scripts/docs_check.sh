@@ -67,11 +67,6 @@ serve() {  # serve COMMAND...
   done
 }
 
-stop() {  # stop PID
-  kill "$1"
-  while kill -0 "$1" 2>/dev/null; do sleep 0.05; done
-}
-
 # Stand-ins for the commands that would block, race, or need a whole machine.
 define_commands() {
   holdfast() {
@@ -92,25 +87,8 @@ define_commands() {
   }
   redis-cli() { command redis-cli -e "$@"; }  # an error reply fails the page
   redis-server() {
-    command redis-server "$@" --repl-diskless-sync-delay 0  # saves five seconds
+    command redis-server "$@"
     until redis-cli ping >/dev/null 2>&1; do sleep 0.05; done
-  }
-  systemctl() {  # for the units holdfast and holdfast@NODE
-    local unit name action=$1
-    [ "$(id -u)" -eq 0 ] || { echo "systemctl: needs sudo" >&2; return 1; }
-    for unit in "${@:2}"; do
-      [ "$unit" != --now ] || continue
-      name=${unit#holdfast@}
-      if [ -e "/run/$name.pid" ]; then
-        stop "$(cat "/run/$name.pid")"
-        rm "/run/$name.pid"
-      fi
-      if [ "$action" != stop ] && [ "$action" != disable ]; then
-        # A new node writes its whole log once, which takes seconds at the default size.
-        holdfast "/etc/holdfast/$name.yaml" --set engine.wal_bytes=16mb --set checkpoint.log_bytes=4mb
-        echo $! >"/run/$name.pid"
-      fi
-    done
   }
   # All machines are this one.
   scp() { cp -rp "$2" "$HOME/"; }
@@ -124,8 +102,6 @@ run_page() {  # run_page PAGE
     return 1
   fi
   define_commands
-  { echo '#!/bin/bash -eu'; declare -f; echo 'systemctl "$@"'; } >bin/systemctl  # for scripts
-  chmod +x bin/systemctl
   page=$1 block=0
   set -E
   trap 'echo "FAILED  $page, block at line $block: $BASH_COMMAND" >&2' ERR
@@ -146,7 +122,8 @@ make_machine() {  # make_machine SCRATCH
   cp -r conf "$1/doc/holdfast/"
   cp -r "$0" Makefile conf "$1/commands" "$home/"
   cp scripts/cluster.sh "$home/bin/holdfast-cluster"
-  cp -L build/holdfast "$home/bin/"
+  cp -L "${HOLDFAST:-build/holdfast}" "$home/bin/holdfast"
+  cp tests/machines/systemctl "$home/bin/"
   ln -s ../bin/holdfast "$home/build/"
   mount -t overlay overlay -o "lowerdir=/etc,upperdir=$1/etc,workdir=$1/etc.work" /etc
   mount --bind "$1/run" /run
@@ -201,7 +178,7 @@ check_page() {  # check_page PAGE SHAPE
   empty_scratch
   commands_of "$1" "$2" >"$scratch/commands"
   [ -s "$scratch/commands" ] || return 0
-  if timeout $((long ? 3600 : 120)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$1" \
+  if timeout $((long ? 3600 : 300)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$1" \
     </dev/null >"$scratch/out" 2>&1; then
     echo "ok      $name"
     passed=$((passed + 1))

@@ -21,6 +21,6 @@ check() {  # check PATTERN... -- COMMAND...: the files of these patterns, if the
 check '*.cc' '*.h' -- clang-format-22 --dry-run --Werror
 check '*.py' -- flake8
 check 'scripts/*.py' -- mypy --no-error-summary
-check '*.sh' .ci/run -- shellcheck --external-sources --severity=warning
+check '*.sh' .ci/run tests/machines -- shellcheck --external-sources --severity=warning
 check '*.cc' '*.h' -- scripts/clang_tidy.py
 exit $status

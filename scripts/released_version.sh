@@ -8,7 +8,7 @@
 #   --list   only prints the commits of the releases
 set -euo pipefail
 cd "$(dirname "$0")/.."
-releases=(a931763 0b24581 5bc569a 82fd054)
+releases=(a931763 0b24581 5bc569a 82fd054 7b60072)
 commit=${1:-${releases[0]}} flavor=release options=()
 case $commit in
   --list) echo "${releases[@]}"; exit ;;

@@ -55,6 +55,7 @@ for_a_change() {
   step integration in_memory $integration -m 'not promise and not release and not upgrade'
   step docs scripts/docs_check.sh
   step upgrade upgrade
+  step rehearsal tests/rehearsal/run.sh group
   finish
   step asan-unit asan_unit_tests
   step cost "${make[@]}" cost
@@ -64,6 +65,7 @@ analyses() {
   step lint scripts/lint.sh
   step benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
   step more-seeds build/release/sim --first 11 --seeds 300 --once
+  step slips build/release/sim --slips --once
   step asan-sim "${make[@]}" FLAVOR=quick-asan sim SIM_ARGS='--first 64 --once' SEEDS=10
   step fuzz-corpus "${make[@]}" fuzz-corpus
 }
@@ -97,9 +99,10 @@ for_a_release() {
   step new-seeds build/release/sim --first $seed --seeds 1000 --once
   step new-protocol-seeds build/release/sim_protocol --first $seed --seeds 2000 --once
   step new-commands env HOLDFAST_TEST_SEED=$seed $integration differential
-  step slow-installs $integration -m release
+  step slow-installs env HOLDFAST_TEST_TIMEOUT=3600 $integration -m release
   step all-forms in_memory env HOLDFAST_ALL_FORMS=1 $integration rights
   step long-docs scripts/docs_check.sh --long README.md
+  step cluster-rehearsal tests/rehearsal/run.sh cluster
   step all-upgrades in_memory "${make[@]}" upgrade
   step soak "${make[@]}" soak SOAK_ARGS="--minutes 3 --seed $seed"
   step instructions instruction_counts

@@ -36,9 +36,10 @@ BANNED = {
 # Programs' entry points and tools that run without a reactor.
 BANNED_EXEMPT = {"src/resp/protocol/resp_client.cc": "a blocking client, not part of the server",
                  "src/cli/health_command.cc": "a tool whose signal handler may only write()",
+                 "src/cli/import/import_command.cc": "a tool that reads pipes, with a deadline",
                  "src/cli/backup/archive_writer.h": "filled by the threads of a tool",
                  "src/cli/backup/shard_backup.h": "a tool: one thread for each shard",
-                 "src/cli/shard_finder.h": "asked by the threads of a tool",
+                 "src/cli/known_servers.h": "asked by the threads of a tool",
                  "src/replica/transport/peer_conn.h": "the beacon's thread writes too"}
 
 # The largest circle of modules (a .cc with its .h) that include each other, per layer: it may only

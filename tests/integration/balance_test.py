@@ -10,6 +10,8 @@ import os
 import threading
 import time
 
+import pytest
+
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, main, run, wait_for
 
@@ -85,8 +87,8 @@ def check_rests(cluster):
     check_equal(cluster.admin("VIEW", "LIST")["revision"], revision, "revision of the map")
 
 
-def three_nodes():
-    return Cluster(*QUICK, coordinators=1, gateways=1, shards=3, replicas=1)
+def three_nodes(settings=QUICK):
+    return Cluster(*settings, coordinators=1, gateways=1, shards=3, replicas=1)
 
 
 def test_large_slots_are_spread():
@@ -113,13 +115,16 @@ def test_large_slots_are_spread():
         check("add shards until there are 4" in plan, plan)
 
 
-def test_busy_slots_are_spread():
-    with three_nodes() as cluster:
+@pytest.mark.parametrize("settings", [
+    pytest.param(QUICK, id="quick"),
+    pytest.param([STEADY], id="defaults", marks=pytest.mark.release)])
+def test_busy_slots_are_spread(settings):
+    with three_nodes(settings) as cluster:
         cluster.whole()
         busy = tags_of(1, 8)
         fill(cluster, busy + tags_of(2, 8) + tags_of(3, 8), 9000 if THOROUGH else 3000)
         with reading(cluster, [f"{{{tag}}}{i}" for tag in busy for i in range(40)]):
-            time.sleep(20 if THOROUGH else 2)
+            time.sleep(2 if "balance.window_s=1" in settings else 20)
             check(rebalance(cluster, "--wait").endswith("done\n"), "not done")
             hot = [len(set(map(slot_of, busy)) & set(slot_stats(cluster, name)))
                    for name in cluster.storage()]

@@ -67,7 +67,7 @@ def test_shared_settings_are_shown_and_win():
         said = checked("memory.policy: noeviction\n", f"data.dir={server.directory}/data").stdout
         line, = [each for each in said.splitlines() if each.startswith("memory.policy:")]
         check("allkeys-lru" in line and "# shared, wins over /" in line, line)
-        check("#   user app\n" in said, said)
+        check("#   user app\n" in said and "birth" not in said, said)
 
 
 def test_an_open_dashboard_is_named():

@@ -5,6 +5,7 @@ from fixtures.following import (Writer, caught_up, follow, has_all, leads, refus
                                 replication, same_data)
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, main, run,
                               wait_for)
+from fixtures.importing import StockRedis
 from fixtures.partners import PARTNERS, REDIS, VALKEY
 
 FAR_MS = 4_000_000_000_000
@@ -28,7 +29,7 @@ OF_ONE = {
 
 
 def start(partner):
-    return partner.server("--repl-diskless-sync-delay", "0")
+    return StockRedis(program=partner.program())
 
 
 def write_newer_commands(client, partner, suffix):

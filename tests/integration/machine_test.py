@@ -313,8 +313,8 @@ def test_data_follows_the_number_of_processes():
         check(not (first.directory / "data/wal.new").exists(), "the guard is left")
         kept = sorted(str(path.relative_to(first.directory / "data"))
                       for path in first.directory.glob("data/previous-*/*"))
-        check_equal(kept, ["previous-1/data", "previous-1/shared.state", "previous-1/wal",
-                           "previous-2/machine-3", "previous-3/machine-2"])
+        check_equal(kept, ["previous-1/data", "previous-1/label", "previous-1/shared.state",
+                           "previous-1/wal", "previous-2/machine-3", "previous-3/machine-2"])
 
 
 def test_a_shard_without_slots_brings_no_old_definitions_into_the_copy():

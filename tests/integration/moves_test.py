@@ -292,7 +292,7 @@ def test_a_single_server_becomes_a_cluster():
             cluster.whole()
         node.stop()
         alone = [s for s in node.sets if not s.startswith(("mode=", "cluster."))]
-        check("is a storage node's" in refused_start(node, alone), "started alone")
+        check("that of storage node" in refused_start(node, alone), "started alone")
 
 
 def test_a_group_becomes_a_cluster():
@@ -552,7 +552,7 @@ def test_a_cluster_does_not_begin_with_a_coordinators_store():
                     other.directory / "c1", directory / "s1")):
                 check(False, "it has started")
         except Failed as e:
-            check("a coordinator's" in str(e), str(e))
+            check("that of coordinator 1 of cluster" in str(e), str(e))
 
 
 def refused_start(server, sets):

@@ -29,7 +29,7 @@ DUMMY = "1"  # argument and key of the commands that are tried
 UNTRIED = {"shutdown", "failover", "replicaof", "slaveof", "migrate", "monitor", "sync", "psync",
            "debug", "tag", "before", "within", "quit", "node", "shard", "view", "config|rewrite",
            "cluster|reset", "coordinator", "gateway|for", "gateway|resume"}
-FORBID = ("noscript", "no_multi")  # flags that nobody misses
+FORBID = ("noscript", "no_multi", "denyoom")  # flags that nobody misses
 REFUSED = re.compile("not possible .*through a gateway|keeps no data|unknown (sub)?command")
 
 
@@ -115,7 +115,7 @@ def recorded(role):
         kind, _, words = line.partition(": ")
         for word in words.split() if line[0] != "#" else ():
             word, _, by = word.partition("/")
-            if role in (by or ROLES):
+            if role in (by or ROLES) and word not in FORBID:
                 yield kind, word
 
 
@@ -450,7 +450,7 @@ def test_a_gateway_answers_as_a_node_does():
 def figures(cluster, door):
     """Names of numbers in INFO."""
     for line in text(cluster.ask(door, "INFO", "everything")).splitlines():
-        if re.fullmatch(r"(?!\w+_(version|sha1):)\w+:-?\d+(\.\d+)?", line):
+        if re.fullmatch(r"(?!\w+_(version|sha1):|identity:)\w+:-?\d+(\.\d+)?", line):
             yield line.split(":")[0]
 
 

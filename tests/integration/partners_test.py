@@ -62,8 +62,8 @@ def fill(client, like_redis=True):
 
 
 def pending(client, key, group):
-    """An entry without an owner has the owner "released" in Holdfast."""
-    return [(entry, owner or b"released", deliveries)
+    """An entry without an owner has this one in a server that got it from Holdfast."""
+    return [(entry, owner or b"holdfast:released", deliveries)
             for entry, owner, _, deliveries in client("XPENDING", key, group, "-", "+", MANY)]
 
 

@@ -4,11 +4,13 @@ an acknowledged write, catches up by the log and by a snapshot, and changes its 
 HOLDFAST_FAILOVERS: how often the primary is killed (5).
 """
 import contextlib
+import itertools
 import json
 import os
 import re
 import signal
 import subprocess
+import threading
 import time
 
 import pytest
@@ -287,6 +289,65 @@ def test_status_shows_the_members_and_what_to_do():
         told = json.loads(status(group.ports[stays], "--json"))
         check_equal((len(told["group"]["members"]), len(told["remedies"])),
                     (3, len(told["problems"])))
+
+
+@contextlib.contextmanager
+def computing(group, node):
+    """Keeps the node at one long command after another."""
+    def ask():
+        with group.client(node, timeout=60) as c:
+            c.send("DEBUG", "DIGEST")
+            while not ended.is_set():
+                c("DEBUG", "DIGEST")
+                begun.set()
+
+    begun, ended = threading.Event(), threading.Event()
+    thread = threading.Thread(target=ask)
+    thread.start()
+    try:
+        check(begun.wait(60), "the long command is not answered")
+        yield
+    finally:
+        ended.set()
+        thread.join()
+
+
+def give_digests_work(group):
+    """Adds data until DEBUG DIGEST outlasts an election, however fast this build is."""
+    def is_slow():
+        primary = group.primary()
+        group.ask(primary, "SETRANGE", f"large{next(numbers)}", 4 << 20, "x")
+        began = time.monotonic()
+        group.ask(primary, "DEBUG", "DIGEST")
+        return time.monotonic() - began > 0.4
+
+    numbers = itertools.count()
+    wait_for("a slow digest", is_slow, 120)
+    for node in group.ports:
+        group.wait_applied(node)
+
+
+def test_a_primary_that_has_resigned_and_computes_holds_up_no_election():
+    with Group() as group:
+        give_digests_work(group)
+        former = group.primary()
+        others = [server.process for n, server in group.servers.items() if n != former]
+        for process in others:
+            process.send_signal(signal.SIGSTOP)
+        wait_for("it to resign", lambda: group.shard(former)["role"] != b"primary")
+        with computing(group, former):
+            for process in others:
+                process.send_signal(signal.SIGCONT)
+            group.primary(60)
+
+
+def test_a_primary_is_elected_with_the_vote_of_a_member_that_computes():
+    with Group() as group:
+        give_digests_work(group)
+        former = group.primary()
+        with computing(group, former % 3 + 1):
+            group.kill(former)
+            group.primary(60)
 
 
 if __name__ == "__main__":

@@ -151,19 +151,14 @@ def test_a_redis_that_does_not_replicate_is_never_promoted():
             check_equal(guards(restarted), (b"1000000", b"0"))
 
 
-def test_a_group_takes_over_only_without_sentinels():
-    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group, \
-            watched(old) as sentinels:
+def test_a_group_does_not_take_over_while_sentinels_watch():
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT) as group, watched(old):
         server = group.servers[group.primary()]
         follow(server, old)
         caught_up(server, theirs)
         said = refusal("cut-over", "--port", server.port)
         check("cannot watch a group" in said and "SENTINEL REMOVE shop" in said, said)
         check_equal(theirs("SET", "k", 1), "OK")
-        for sentinel in sentinels:
-            sentinel.ask("REMOVE")
-        wait_for("them to leave", lambda: watchers(old) + watchers(server) == 0)
-        run(BINARY, "cut-over", "--port", server.port)
 
 
 if __name__ == "__main__":

@@ -556,6 +556,24 @@ def test_cut_over_names_the_users_and_settings_that_are_missing():
                 check_equal(c("AUTH", "app", "secret"), "OK")
 
 
+def test_the_advice_of_cut_over_takes_no_password_away(monkeypatch):
+    monkeypatch.setenv("HOLDFAST_PASSWORD", "ours")
+    with redis() as old, Client(old.port) as theirs, Server("resp.password=ours") as server, \
+            server.client() as ours:
+        ours("AUTH", "ours")
+        ours("REPLICAOF", "127.0.0.1", old.port)
+        wait_for("its copy", lambda: replication(ours)["master_link_status"] == "up")
+        said = refusal("cut-over", "--port", server.port)
+        check("needs a password only here" in said and "nopass" not in said, said)
+        theirs("CONFIG", "SET", "requirepass", "theirs")
+        monkeypatch.setenv("REDISCLI_AUTH", "theirs")
+        said = refusal("cut-over", "--port", server.port)
+        advice, = [line for line in said.splitlines() if line.startswith("  ")]
+        ours(*advice.split())
+        run(BINARY, "cut-over", "--port", server.port)
+        check_equal((ours("AUTH", "theirs"), ours("AUTH", "ours")), ("OK", "OK"))
+
+
 def test_cut_over_names_a_source_that_wants_tls():
     port, = free_ports(1)
     with authority() as ca, Server(*ca.options(), "tls.replication=yes") as server, \

@@ -1,0 +1,143 @@
+# shellcheck shell=bash
+# What story.sh needs besides the manual's commands: chapters, waits, the applications, and the
+# other programs. Those get addresses, directories, passwords and their mode, and no other setting.
+set -eETuo pipefail
+[ "${SITE:-}" -ef . ] || { echo "start the story with tests/rehearsal/run.sh" >&2; exit 2; }
+shape=$1
+applications=$(dirname "$0")/applications.cjs
+
+# --- chapters and waits ---
+
+readonly wait_limit_s=150  # Only a failure reaches it.
+title=''
+
+fail() {
+  echo "FAILED  $title: $*" >&2
+  exit 1
+}
+
+chapter() {  # chapter TITLE
+  title=$1
+  printf '\n== %s\n' "$title"
+}
+
+# Repeats a command until it succeeds, as the manual's `until` loops do, and shows its last output.
+eventually() {  # eventually COMMAND...
+  local deadline=$((SECONDS + wait_limit_s))
+  until "$@" >attempt.log 2>&1; do
+    [ $SECONDS -lt $deadline ] || { cat attempt.log >&2; fail "after $wait_limit_s s: $*"; }
+    sleep 0.5
+  done
+  cat attempt.log
+}
+
+says() {  # says PATTERN COMMAND...: succeeds if the output has the pattern
+  local output
+  output=$("${@:2}" 2>&1) || true
+  grep -E -- "$1" <<<"$output" || { echo "$output"; return 1; }
+}
+
+# --- the operator's tools: an error reply is a failure ---
+
+redis-cli() { command redis-cli -e "$@"; }
+holdfast() {
+  if [ "$1" = cli ]; then command holdfast cli -e "${@:2}"; else command holdfast "$@"; fi
+}
+
+hand_over_to() {  # hand_over_to MEMBER
+  eventually says 'is the primary already' holdfast cli -h "10.0.0.$1" -p 6379 shard handover "$1" \
+    >/dev/null
+}
+
+units_of() {  # units_of MACHINE
+  if [ "$shape" = group ]; then echo "holdfast@member$1"; else echo "holdfast@s$1 holdfast@c$1"; fi
+}
+
+identity_at() { holdfast cli -h "$1" info persistence | grep ^identity:; }
+
+in_staging() (  # in_staging COMMAND...: runs it with the clone's login, gateways and ledger
+  cd staging
+  HOLDFAST_PASSWORD=$(<password) HOLDFAST_CACERT=$PWD/ca.crt \
+    APPLICATIONS_USE=$(echo gateways 10.0.0.{31,32,33}:6379) "$@"
+)
+
+# --- the applications ---
+
+start_applications() {  # start_applications gateways|sentinels|cluster|server HOST:PORT...
+  export APPLICATIONS_USE=$*
+  node "$applications" work >>applications.log 2>&1 &
+  applications_pid=$!
+}
+
+stop_applications() {
+  kill "$applications_pid"
+  wait "$applications_pid" || [ $? -eq 143 ]
+}
+
+ledger() { node "$applications" "$@"; }
+
+has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
+
+applications_are_served() {  # waits until each has had ten more writes acknowledged
+  local file
+  local -A before
+  for file in ledger/*; do before[$file]=$(wc -l <"$file"); done
+  for file in ledger/*; do eventually has_lines "$file" $((${before[$file]} + 10)); done
+}
+
+count() {  # ends a chapter
+  applications_are_served
+  ledger count
+  sed -E 's/ after [0-9]+ms//' errors.log | sort | uniq -c | sed 's/^/seen by the applications:/'
+  : >errors.log
+}
+
+# --- the other programs ---
+
+export REDISCLI_AUTH=password-of-redis
+export AWS_ACCESS_KEY_ID=rehearsal AWS_SECRET_ACCESS_KEY=password-of-minio AWS_REGION=eu-west-1
+export AWS_ENDPOINT_URL=http://10.0.0.21:9000
+
+start_redis() {  # start_redis HOST [SETTING...]
+  printf '%s\n' {requirepass,masterauth}" $REDISCLI_AUTH" "${@:2}" |
+    ssh "$1" 'cat >redis.conf; redis-server redis.conf >/run/redis.log 2>&1 &'
+  eventually redis-cli -h "$1" ping
+}
+
+start_redis_with_sentinels() {  # start_redis_with_sentinels MASTER REPLICA...
+  local host
+  start_redis "$1"
+  for host in "${@:2}"; do start_redis "$host" "replicaof $1 6379"; done
+  for host; do
+    printf '%s\n' "requirepass $REDISCLI_AUTH" "sentinel monitor mymaster $1 6379 2" \
+      "sentinel auth-pass mymaster $REDISCLI_AUTH" |
+      ssh "$host" 'cat >sentinel.conf; redis-server sentinel.conf --sentinel >/run/sentinel.log 2>&1 &'
+  done
+  eventually says "OK $# usable" redis-cli -h "$1" -p 26379 sentinel ckquorum mymaster
+}
+
+start_redis_cluster() {  # start_redis_cluster HOST...
+  local host
+  for host; do start_redis "$host" 'cluster-enabled yes'; done
+  redis-cli --cluster create "${@/%/:6379}" --cluster-yes >redis-cluster.log
+  for host; do eventually says cluster_state:ok redis-cli -h "$host" cluster info; done
+}
+
+start_object_store() {  # start_object_store BUCKET
+  machine add 21
+  ssh 10.0.0.21 "mkdir -p data/$1; MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID \
+    MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY minio server data >/run/minio.log 2>&1 &"
+  eventually curl -fsS "$AWS_ENDPOINT_URL/minio/health/cluster"
+}
+
+# These keep rclone and MinIO from looking for hosts beyond the rehearsal's network.
+export AWS_EC2_METADATA_DISABLED=true
+printf '%s\n' AWS_EC2_METADATA_DISABLED=true MINIO_UPDATE=off >environment
+machine network
+mkdir ledger
+touch errors.log ledger/{jobs,results,sessions,cache}.log
+
+trap 'fail "exit code $? at ${BASH_SOURCE##*/}:$LINENO"' ERR
+# The transcript shows each command of the story, with the seconds since it began.
+trap '[[ -v FUNCNAME[1] || $BASH_SUBSHELL != 0 || $BASH_COMMAND =~ ^(chapter|for|\[)\  ]] ||
+  echo "[$SECONDS s] $BASH_COMMAND"' DEBUG
