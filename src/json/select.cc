@@ -171,21 +171,16 @@ class Selection {
 
 }  // namespace
 
-int64_t* Budget::for_path(const Value& root) {
-  constexpr int64_t kPassesOfPath = 4, kLeastOfPath = 8 * kWorkOfRun;
+// A unit of work is a look at one child, or at some bytes of text.
+bool select(const Path& path, const Value& root, StepBudget& steps, const Visit& visit) {
+  constexpr int64_t kStepsOfWork = 12, kPassesOfPath = 4, kLeastOfPath = 8 * kWorkOfRun;
   const auto bytes = static_cast<int64_t>(root.bytes());
-  const bool is_new =
-      first_ == nullptr || (root.address() != first_ && others_.insert(root.address()).second);
-  if (first_ == nullptr) first_ = root.address();
-  left_ = std::max<int64_t>(left_, 0) + kLeastOfPath +
-          (is_new ? kWorkPerByte * bytes : kPassesOfPath * bytes / int64_t{kBytesPerWork});
-  return &left_;
-}
-
-bool select(const Path& path, const Value& root, Budget& budget, const Visit& visit) {
-  int64_t* work = budget.for_path(root);
-  Selection(root, work, visit).walk(path.segments, root);
-  return *work > 0;
+  int64_t work = std::max<int64_t>(steps.left, 0) / kStepsOfWork + kLeastOfPath +
+                 (steps.is_new(root.address()) ? kWorkPerByte * bytes
+                                               : kPassesOfPath * bytes / int64_t{kBytesPerWork});
+  Selection(root, &work, visit).walk(path.segments, root);
+  steps.left = work * kStepsOfWork;
+  return work > 0;
 }
 
 }  // namespace holdfast::json

@@ -107,7 +107,7 @@ std::string wrong_value(const Field& field) {
 }
 
 // Returns why the object cannot be indexed; empty if it can.
-std::string read_values(const Field& field, const Object& object, json::Budget& budget,
+std::string read_values(const Field& field, const Object& object, StepBudget& budget,
                         FieldValues* values) {
   values->present = values->is_plain = false;
   values->bytes = values->digest = 0;
@@ -140,7 +140,7 @@ std::string read_values(const Field& field, const Object& object, json::Budget& 
 std::string read_row(std::span<const Field> fields, const Object& object, size_t room,
                      std::span<FieldValues> values) {
   size_t bytes = 0;
-  json::Budget budget;
+  StepBudget budget;
   for (size_t i = 0; i < fields.size(); ++i) {
     values[i].room = room - bytes;
     std::string fault = read_values(fields[i], object, budget, &values[i]);
@@ -180,7 +180,7 @@ std::string count_terms(const Definition& index, size_t room, std::span<const Fi
 
 float distance_of(const Field& field, const Object& object, std::span<const float> vector) {
   FieldValues values;
-  json::Budget budget;
+  StepBudget budget;
   if (!read_values(field, object, budget, &values).empty()) return NAN;
   return least_distance(field.metric, vector, values.vectors);
 }
@@ -202,7 +202,7 @@ std::optional<std::string> sort_text(const Field& field, const FieldValues& valu
 }
 
 std::optional<std::string> sort_text(const Field& field, const Object& object) {
-  json::Budget budget;
+  StepBudget budget;
   if (field.has_strings()) {
     FieldValues values;
     read_values(field, object, budget, &values);
@@ -214,7 +214,7 @@ std::optional<std::string> sort_text(const Field& field, const Object& object) {
   return content[0].second.substr(0, kSortedBytes);
 }
 
-json::Kind add_content(const Object& object, const Returned& field, json::Budget& budget,
+json::Kind add_content(const Object& object, const Returned& field, StepBudget& budget,
                        Content* content) {
   if (object.type() == ObjectType::kHash) {
     IntScratch scratch;

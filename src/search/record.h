@@ -63,7 +63,7 @@ struct Returned {
 using Content = std::vector<std::pair<std::string, std::string>>;  // names and values
 
 // Returns the kind of the value that was added, which in a hash is a string; kNull if none was.
-json::Kind add_content(const Object& object, const Returned& field, json::Budget& budget,
+json::Kind add_content(const Object& object, const Returned& field, StepBudget& budget,
                        Content* content);
 // All fields of a hash, or a document as "$".
 void add_whole_content(const Object& object, Content* content);

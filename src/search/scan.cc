@@ -229,7 +229,7 @@ bool Scan::needs_values() const {
          (request_.whole_content || std::ranges::any_of(request_.returned, is_of_value));
 }
 
-json::Kind Scan::add_value(const Object& object, const Returned& field, json::Budget& budget,
+json::Kind Scan::add_value(const Object& object, const Returned& field, StepBudget& budget,
                            Content* content) const {
   const Distance* from = find_distance(field.identifier);
   if (from == nullptr) return add_content(object, field, budget, content);
@@ -248,7 +248,7 @@ Content Scan::content_of(const Object* object, float distance,
       spend(sizeof(content[counted]) + name.size() + value.size());
     }
   };
-  json::Budget budget;
+  StepBudget budget;
   const auto add = [&](const Returned& field) {
     if (is_distance(field.identifier)) {
       add_distance(field.name, distance, &content);

@@ -70,7 +70,7 @@ class Scan {
   }
   const Distance* find_distance(std::string_view identifier) const;  // null if it names none
   // As add_content(), and a field may also be a distance.
-  json::Kind add_value(const Object& object, const Returned& field, json::Budget& budget,
+  json::Kind add_value(const Object& object, const Returned& field, StepBudget& budget,
                        Content* content) const;
   // Turns the name of one of the index's fields into its identifier, and parses a path.
   Status resolve(Returned* field) const;

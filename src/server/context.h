@@ -134,6 +134,11 @@ class CommandContext : public Call {
   // The command is part of a request over shards, and is lent the keys of others that it looks for.
   bool borrows() const { return origin.looked_for != nullptr; }
   bool waits() const { return waits_; }
+  // The request's steps, which begin anew with each of its commands.
+  StepBudget& steps() const {
+    if (!std::exchange(has_steps_, true)) origin.request.budget.steps = {};
+    return origin.request.budget.steps;
+  }
 
   // --- keys ---
   // A time of expiry.
@@ -242,6 +247,7 @@ class CommandContext : public Call {
   KeyRef first_key_;            // hashed ahead of time by the session
   size_t first_key_index_ = 0;  // 0: none
   bool waits_ = false;
+  mutable bool has_steps_ = false;
   Restart restart_ = Restart::kNone;
 };
 

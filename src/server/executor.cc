@@ -215,8 +215,6 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
     if (context.in_script() && shards_.in_cluster()) {
       context.start_over(CommandContext::Restart::kOverShards);
     }
-  } catch (const ReplyTooLong&) {
-    error = errors::kTooMuchMemory;
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
   } catch (const ValueTooLarge&) {

@@ -87,6 +87,7 @@ class Executor {
   Rollback& rollback() { return rollback_; }
   // What one reply or script may take of the memory that the process has left.
   uint64_t spare_memory() const;
+  const Allowance::Spare& spare() const { return spare_; }
   uint64_t startup_memory() const { return hooks_.startup_memory; }
   CommandLogs& logs() { return logs_; }
   void trim_logs();  // to the lengths in the options

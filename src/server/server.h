@@ -221,8 +221,8 @@ class Server {
   Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
   Admission admission_{reactor_, options_, shards_, memory_, stats(), admission_host()};
-  Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one(),
-                        [this] { return executor_.spare_memory(); }, hooks_.memory_used}};
+  Scripting scripting_{
+      {reactor_.clock(), options_, hooks_.memory_for_one(), executor_.spare(), hooks_.memory_used}};
   const int64_t start_wall_ms_;
   std::string run_id_;
   Batch batch_;

@@ -57,7 +57,7 @@ ClientFacts Session::facts() const {
   ClientFacts facts = common_facts(blocked(), has_transaction() && transaction_->spoiled());
   if (in_multi) facts.queued = has_transaction() ? std::ssize(transaction_->commands()) : 0;
   if (has_transaction()) facts.queued_bytes = transaction_->argument_bytes();
-  facts.memory = memory();
+  facts.memory = memory() + request.budget.bytes();
   return facts;
 }
 

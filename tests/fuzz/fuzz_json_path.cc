@@ -20,7 +20,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     text = R"({"a":[1,{"b":"é"},[]],"b":2.5})";
   const json::Value root(text);
   int matches = 0;
-  json::Budget budget;
+  StepBudget budget;
   (void)json::select(
       path.value(), root, budget, [&](const json::Value& value, const json::Place& place) {
         if (++matches > 100) return;

@@ -60,8 +60,9 @@ std::vector<Hit> hits_of(Definition definition, const Request& request) {
   return std::move(results.hits);
 }
 
-std::unique_ptr<Room> small_room() {
-  return std::make_unique<Room>(8 << 20, [] { return 0; });
+std::unique_ptr<Charge> small_room() {
+  Budget budget;
+  return std::make_unique<Charge>(budget, nullptr, 8 << 20);
 }
 
 Result<Table> merged(const Aggregation& plan, Results results, std::string rows,

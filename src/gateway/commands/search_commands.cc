@@ -276,12 +276,13 @@ Async<> let_others_go_on(GatewaySession& session) {
   co_await session.steps.until([&is_due] { return is_due; });
 }
 
-std::unique_ptr<search::Room> room_in(Gateway& gateway) {
-  return std::make_unique<search::Room>(kRoomOfGateway, [&hooks = gateway.hooks()] {
+std::unique_ptr<Charge> room_in(GatewaySession& session) {
+  const auto spare = [&hooks = session.gateway.hooks()] {
     const uint64_t usable = hooks.process.usable_memory_bytes;
     if (usable == 0 || !hooks.memory_used) return kRoomOfGateway;
     return (usable - std::min(usable, hooks.memory_used())) / 2;
-  });
+  };
+  return std::make_unique<Charge>(session.budget, spare, kRoomOfGateway);
 }
 
 // An error is the whole reply.
@@ -290,7 +291,7 @@ Async<Result<search::Table>> merged_table(GatewaySession& session, const search:
   constexpr int64_t kSliceNs = 500'000;
   const FreedInSteps<search::Merger> merger(
       new search::Merger(plan, std::move(inquiry.results), std::move(inquiry.rows), index,
-                         session.gateway.random().next(), room_in(session.gateway)),
+                         session.gateway.random().next(), room_in(session)),
       StepwiseDeleter{&session.nodes.context.reactor});
   Clock& clock = session.nodes.clock();
   const int64_t end_ns = clock.mono_ns() + plan.request.timeout_ms * kNsPerMs;

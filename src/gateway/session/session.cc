@@ -24,7 +24,7 @@ ClientFacts GatewaySession::facts() const {
   if (links.has_user()) facts.user = links.user();
   if (in_multi) facts.queued = queue.count + std::ssize(queue.own);
   facts.queued_bytes = queue.bytes.size();
-  facts.memory = sizeof *this + buffer_memory() + state_memory();
+  facts.memory = sizeof *this + buffer_memory() + state_memory() + budget.bytes();
   return facts;
 }
 

@@ -24,6 +24,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/budget.h"
 #include "gateway/other_gateways.h"
 #include "gateway/session/queued_transaction.h"
 #include "gateway/session/subscriber.h"
@@ -62,6 +63,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   QueuedTransaction transaction{*this, nodes, replies, links, delivery, fanouts, forwarder};
   std::unique_ptr<Subscriber> subscriber;  // null while it has no subscription at the nodes
   Steps steps;
+  Budget budget;
 
   // --- for handlers ---
   using FrontClient::input_ended;

@@ -16,6 +16,7 @@
 #include <deque>
 #include <memory>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,7 +28,9 @@
 namespace holdfast {
 
 // Thrown by an Output that would become longer than it may (Output::bound).
-struct ReplyTooLong {};
+struct ReplyTooLong : std::length_error {
+  ReplyTooLong() : std::length_error("reply") {}
+};
 
 class Output {
  public:

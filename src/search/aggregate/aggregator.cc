@@ -9,7 +9,7 @@
 
 namespace holdfast::search {
 
-Aggregator::Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_ptr<Room> room)
+Aggregator::Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_ptr<Charge> room)
     : plan_(std::move(plan)), scan_(std::move(scan)), seed_(seed), room_(std::move(room)) {
   const auto is_of_value = [this](const Returned& field) {
     return field.identifier != Aggregation::kKeyProperty && !scan_.is_distance(field.identifier);
@@ -23,7 +23,7 @@ Aggregator::Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_p
 
 Result<std::unique_ptr<Aggregator>> Aggregator::begin(Aggregation plan, std::vector<Source> sources,
                                                       bool of_part, uint64_t seed,
-                                                      std::unique_ptr<Room> room) {
+                                                      std::unique_ptr<Charge> room) {
   Result<Scan> scan = Scan::begin(plan.request, std::move(sources), of_part);
   if (!scan.ok()) return scan.status();
   auto all =
@@ -162,7 +162,7 @@ void Aggregator::copy_inputs(Part& part, size_t at, const Object& object) {
     room_->take(part.rows.size() * inputs_.size() * sizeof(Terms::Id));
     part.copy_ids.resize(part.rows.size() * inputs_.size());
   }
-  json::Budget budget;
+  StepBudget budget;
   RowBudget copied(*room_);
   for (size_t i = 0; i < inputs_.size(); ++i) {
     const Input& input = inputs_[i];

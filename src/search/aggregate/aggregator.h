@@ -34,8 +34,8 @@ class Aggregator {
   // An error is the whole reply. For `of_part`, see Scan::begin().
   static Result<std::unique_ptr<Aggregator>> begin(Aggregation plan, std::vector<Source> sources,
                                                    bool of_part, uint64_t seed,
-                                                   std::unique_ptr<Room> room);
-  Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_ptr<Room> room);
+                                                   std::unique_ptr<Charge> room);
+  Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_ptr<Charge> room);
 
   const Scan& scan() const { return scan_; }
 
@@ -100,7 +100,7 @@ class Aggregator {
   const Aggregation plan_;
   Scan scan_;
   const uint64_t seed_;
-  const std::unique_ptr<Room> room_;
+  const std::unique_ptr<Charge> room_;
   std::vector<Input> inputs_;
   bool reads_contents_;
 

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "search/aggregate/functions.h"
-#include "search/aggregate/room.h"
+#include "search/aggregate/row_budget.h"
 
 namespace holdfast::search {
 

@@ -24,7 +24,7 @@ Datum typed(std::string text, json::Kind kind, const Field* field) {
   return is_number || kind == json::Kind::kBoolean ? as_datum(*number) : value;
 }
 
-void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
+void add_key_and_score(const Request& request, std::string_view key, double score, Charge& room,
                        Content* content) {
   Content first;
   RowBudget budget(room, key.size());
@@ -38,7 +38,7 @@ void add_key_and_score(const Request& request, std::string_view key, double scor
 }
 
 Merger::Merger(const Aggregation& plan, Results results, std::vector<std::string> parts,
-               const Definition* index, uint64_t seed, std::unique_ptr<Room> room)
+               const Definition* index, uint64_t seed, std::unique_ptr<Charge> room)
     : plan_(plan),
       results_(std::move(results)),
       parts_(std::move(parts)),

@@ -16,7 +16,7 @@ class Merger {
   // `parts` are NodePart::rows. Older nodes send hits with their fields instead, whose types are in
   // `index`; without hits it may be null. Only step() and table() need the plan and the index.
   Merger(const Aggregation& plan, Results results, std::vector<std::string> parts,
-         const Definition* index, uint64_t seed, std::unique_ptr<Room> room);
+         const Definition* index, uint64_t seed, std::unique_ptr<Charge> room);
 
   // False if there was none left to take. Throws std::length_error.
   bool step();
@@ -32,7 +32,7 @@ class Merger {
   Results results_;
   std::vector<std::string> parts_;
   const Definition* const index_;
-  const std::unique_ptr<Room> room_;
+  const std::unique_ptr<Charge> room_;
   Pipeline pipeline_;
   std::optional<Reader> in_;  // of the last part
   bool is_sound_ = true;
@@ -49,7 +49,7 @@ std::optional<size_t> place_of_field(const Definition& index, std::string_view i
 // The value of a key, which was `kind` there. `field` is null if the index does not have it.
 Datum typed(std::string text, json::Kind kind, const Field* field);
 // Throws std::length_error if the key is asked for so often that this would be huge.
-void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
+void add_key_and_score(const Request& request, std::string_view key, double score, Charge& room,
                        Content* content);
 
 }  // namespace holdfast::search

@@ -133,7 +133,7 @@ bool Table::is_sound(uint64_t most_elements) const {
 }
 
 Pipeline::Pipeline(const Aggregation& plan, uint64_t nearest, uint64_t spare_rows, uint64_t seed,
-                   Room& room)
+                   Charge& room)
     : plan_(plan), room_(room), spare_rows_(spare_rows), random_(seed), stages_(plan.stages) {
   if (nearest != Order::kAll) {
     stages_.insert(stages_.begin(), Stage{.width = width(), .count = nearest});

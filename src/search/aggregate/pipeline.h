@@ -48,7 +48,7 @@ class Pipeline {
   // more than it needs, until drop_spare() takes them. The plan and the room outlive all calls,
   // but free_some() needs no plan.
   Pipeline(const Aggregation& plan, uint64_t nearest, uint64_t spare_rows, uint64_t seed,
-           Room& room);
+           Charge& room);
   Pipeline(const Pipeline&) = delete;
   Pipeline& operator=(const Pipeline&) = delete;
 
@@ -103,7 +103,7 @@ class Pipeline {
   void encode_group(std::string* part);
 
   const Aggregation& plan_;
-  Room& room_;
+  Charge& room_;
   const uint64_t spare_rows_;
   SeededRandom random_;
   std::vector<Stage> stages_;

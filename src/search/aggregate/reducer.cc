@@ -30,13 +30,13 @@ void Tally::Numbers::add(const Numbers& other) {
   most = std::fmax(most, other.most);
 }
 
-void Tally::count_value(const Datum& value, uint64_t times, Room& room) {
+void Tally::count_value(const Datum& value, uint64_t times, Charge& room) {
   const auto [place, is_new] = counts_.try_emplace(value, 0);
   place->second += times;
   if (is_new) room.take(bytes_of_counted(value));
 }
 
-void Tally::offer(const Reducer& reducer, Pick pick, Room& room) {
+void Tally::offer(const Reducer& reducer, Pick pick, Charge& room) {
   const auto is_before = [&reducer](const Pick& a, const Pick& b) {
     const int order =
         (reducer.by_untyped ? compare_untyped : compare)(a.by, b.by, reducer.descending);
@@ -52,7 +52,7 @@ void Tally::offer(const Reducer& reducer, Pick pick, Room& room) {
 }
 
 void Tally::add(const Reducer& reducer, const Values& row, double order, const KeyOf& key,
-                Random& random, Room& room) {
+                Random& random, Charge& room) {
   if (reducer.kind == Reducer::kCount) {
     ++numbers_.count;
     return;
@@ -155,7 +155,7 @@ size_t Tally::encode_some(std::string& out, size_t most_bytes) {
   return bytes;
 }
 
-void Tally::merge(const Reducer& reducer, Reader& in, Room& room) {
+void Tally::merge(const Reducer& reducer, Reader& in, Charge& room) {
   Numbers n;
   for (double* x : {&n.count, &n.sum, &n.least, &n.most, &n.mean, &n.squares}) {
     *x = in.fixed<double>();

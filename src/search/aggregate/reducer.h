@@ -12,7 +12,7 @@
 
 #include "base/random.h"
 #include "search/aggregate/datum.h"
-#include "search/aggregate/room.h"
+#include "search/aggregate/row_budget.h"
 
 namespace holdfast::search {
 
@@ -50,11 +50,12 @@ struct Reducer {
   bool by_untyped = false;
 };
 
-// All functions of a tally must be given the same reducer. Those with a Room may throw as it does.
+// All functions of a tally must be given the same reducer. Those with a Charge may throw as it
+// does.
 class Tally {
  public:
   void add(const Reducer& reducer, const Values& row, double order, const KeyOf& key,
-           Random& random, Room& room);
+           Random& random, Charge& room);
 
   // A tally can hold millions of values, so these two take them out bit by bit. Each returns the
   // bytes of the room that those values had.
@@ -64,7 +65,7 @@ class Tally {
   // Writes a piece for merge(), and adds no further value to it once `out` has `most_bytes`.
   size_t encode_some(std::string& out, size_t most_bytes);
   bool is_empty() const { return counts_.empty() && picks_.empty(); }
-  void merge(const Reducer& reducer, Reader& in, Room& room);
+  void merge(const Reducer& reducer, Reader& in, Charge& room);
 
  private:
   struct Numbers {
@@ -81,8 +82,8 @@ class Tally {
     size_t bytes() const;
   };
 
-  void count_value(const Datum& value, uint64_t times, Room& room);
-  void offer(const Reducer& reducer, Pick pick, Room& room);
+  void count_value(const Datum& value, uint64_t times, Charge& room);
+  void offer(const Reducer& reducer, Pick pick, Charge& room);
   Datum figure(Reducer::Kind kind) const;
 
   Numbers numbers_;

@@ -156,7 +156,7 @@ CrossShardRequest::Progress CrossShardRequest::run() {
     keeps = queue_ != nullptr ? run_queue() : run_alone();
   } catch (const std::bad_alloc&) {
     fail(errors::kTooMuchMemory);
-  } catch (const ReplyTooLong&) {
+  } catch (const std::length_error&) {
     fail(errors::kTooMuchMemory);
   }
   if (is_gathered() && reply_.size() > kMostBriefBytes) attempt().fail(kTooLargeForShards);
@@ -169,7 +169,7 @@ CrossShardRequest::Progress CrossShardRequest::run() {
 }
 
 void CrossShardRequest::expect_room(size_t bytes) {
-  if (!allowance_.covers(bytes)) throw std::bad_alloc();
+  if (bytes > charge_.bytes()) charge_.take(bytes - charge_.bytes());
 }
 
 // Like run_queue(), this returns whether the effects are to be kept.

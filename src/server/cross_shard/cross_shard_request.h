@@ -14,7 +14,6 @@
 #include <string_view>
 #include <vector>
 
-#include "base/allowance.h"
 #include "resp/acl/acl_user.h"
 #include "server/context.h"
 #include "server/cross_shard/request_group.h"
@@ -105,7 +104,7 @@ class CrossShardRequest final : public RequestGroup::Request {
   std::shared_ptr<RequestGroup> group_;
   std::string reply_;  // of EXEC: those of the commands that are done
   const Allowance::Spare spare_;
-  Allowance allowance_{0, spare_};  // for that, and for the results of its calls
+  Charge charge_{context_.origin.request.budget, spare_};  // that, or the results of its calls
 
   // Where the next run of EXEC begins: behind the commands whose replies are all known.
   size_t done_ = 0;

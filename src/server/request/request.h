@@ -11,6 +11,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/budget.h"
 #include "replica/transactions/steps.h"
 #include "store/key.h"
 #include "store/outcomes.h"
@@ -42,6 +43,7 @@ struct NodeRequest {
   bool guards = false;  // The number came by BEFORE, and names a write that must not have run.
   std::unique_ptr<const std::vector<SlotRange>> slots;  // WITHIN; null: all that are served here
 
+  Budget budget;
   int64_t came_ns = 0;  // when it was read
   bool has_waited = false;
   Stage stage = Stage::kNew;

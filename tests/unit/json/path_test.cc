@@ -29,7 +29,7 @@ std::string selected(std::string_view path, std::string_view document = kShop) {
       value.append_to(&all.append(all.empty() ? "" : " "));
       if (all.size() < 1000) CHECK(json::equal(*root.at(place), value));
     };
-    json::Budget budget;
+    StepBudget budget;
     if (!json::select(parsed.value(), root, budget, add)) return "too long";
   }
   CHECK(found[0] == found[1]);

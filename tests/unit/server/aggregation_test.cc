@@ -18,8 +18,9 @@ namespace {
 using search::Aggregation;
 using search::Aggregator;
 
-std::unique_ptr<search::Room> large_room() {
-  return std::make_unique<search::Room>(1 << 30, [] { return UINT64_MAX; });
+std::unique_ptr<Charge> large_room() {
+  Budget budget;
+  return std::make_unique<Charge>(budget);
 }
 
 struct Numbers : CommandFixture {
@@ -99,10 +100,11 @@ TEST_CASE("aggregation: it ends although its best rows keep going, as in a queue
 TEST_CASE("aggregation: several at once leave some memory free") {
   constexpr uint64_t kMemory = 1 << 30, kPiece = 1 << 20;
   uint64_t used = 0;
-  std::vector<std::unique_ptr<search::Room>> rooms;
+  Budget budget;
+  std::vector<std::unique_ptr<Charge>> rooms;
   for (int i = 0; i < 4; ++i) {
-    rooms.push_back(std::make_unique<search::Room>(
-        kMemory, [&] { return (kMemory - std::min(kMemory, used)) / 2; }));
+    rooms.push_back(
+        std::make_unique<Charge>(budget, [&] { return (kMemory - std::min(kMemory, used)) / 2; }));
   }
   const auto grow = [&] {
     for (size_t i = 0;; ++i, used += kPiece) rooms[i % rooms.size()]->take(kPiece);
@@ -110,6 +112,9 @@ TEST_CASE("aggregation: several at once leave some memory free") {
   CHECK_THROWS_AS(grow(), std::length_error);
   CHECK(used > kMemory / 2);
   CHECK(used <= kMemory);
+  CHECK(budget.bytes() >= used);
+  rooms.clear();
+  CHECK(budget.bytes() == 0);
 }
 
 }  // namespace holdfast::aggregation_test

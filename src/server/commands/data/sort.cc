@@ -12,11 +12,9 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <stdexcept>
 #include <string>
 #include <vector>
 
-#include "base/allowance.h"
 #include "server/commands/data/hashes.h"
 #include "server/commands/data/sort_reads.h"
 #include "server/commands/data/values.h"
@@ -51,38 +49,14 @@ struct Item {
   const std::string* by = nullptr;  // what it is sorted by alphabetically; null: no such value
 };
 
-// The values that patterns lead to. A short request can name each of them many times.
-class PatternCopies {
- public:
-  explicit PatternCopies(Executor& executor)
-      : spare_([&executor] { return executor.spare_memory(); }), allowance_(0, spare_) {}
-  PatternCopies(const PatternCopies&) = delete;
-  PatternCopies& operator=(const PatternCopies&) = delete;
-
-  // Throws std::length_error if there is no memory for so many more bytes.
-  void count(uint64_t bytes) {
-    bytes_ += bytes;
-    if (!allowance_.covers(bytes_)) throw std::length_error("sort");
-  }
-  const std::string& keep(std::string_view value) {
-    count(value.size());
-    return kept_.emplace_back(value);
-  }
-
- private:
-  const Allowance::Spare spare_;
-  Allowance allowance_;
-  uint64_t bytes_ = 0;
-  std::deque<std::string> kept_;
-};
-
 // One pass of a sort through its data. A rehearsal only finds out what has to come from the device.
 struct SortPass {
   CommandContext& c;
   const SortOptions& options;
   SortReads& reads;
   bool is_rehearsal;
-  mutable PatternCopies copies{c.executor};
+  mutable Charge copies{c.origin.request.budget, c.executor.spare()};
+  mutable std::deque<std::string> texts = {};
 
   const Object* find(const KeyRef& key) const {
     if (is_rehearsal) return reads.want_value(c, key);
@@ -248,7 +222,8 @@ bool weigh(const SortPass& pass, std::vector<Item>* items) {
       item.score = first->score;
       item.by = first->by;
     } else if (options.alphabetic) {
-      item.by = &pass.copies.keep(*by);
+      pass.copies.take(by->size());
+      item.by = &pass.texts.emplace_back(*by);
     } else {
       numbers = to_score(std::string(*by), &item.score) && numbers;
     }
@@ -330,7 +305,7 @@ void store_items(const SortPass& pass, const std::vector<Item>& items) {
     if (options.get.empty()) put_bytes(operands, item.text);
     for (const std::string_view pattern : options.get) {
       const std::string_view value = lookup(pass, pattern, item.text, scratch).value_or("");
-      pass.copies.count(2 * (sizeof(uint32_t) + value.size()));  // in the log, and in the list
+      pass.copies.take(2 * (sizeof(uint32_t) + value.size()));  // in the log, and in the list
       put_bytes(operands, value);
     }
   }

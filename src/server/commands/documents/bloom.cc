@@ -21,28 +21,19 @@ constexpr std::string_view kBloomNotFound = "ERR not found";
 constexpr std::string_view kBloomTooSlow =
     "ERR too many items for this Bloom filter: send fewer at a time";
 
-// Counts the bits that a command looks at. A filter with very many layers or a tiny error rate
-// needs thousands for each item, and other clients wait meanwhile.
-class BloomWork {
- public:
-  explicit BloomWork(const CommandContext& c) : bounded_(!c.from_source()) {}
+// A filter with very many layers or a tiny error rate looks at thousands of bits for each item.
+void spend_probes(CommandContext& c, int64_t probes) {
+  if (!c.from_source()) c.steps().left -= probes * 5 / 3;
+}
 
-  bool is_spent() const { return bounded_ && probes_ > allowed_; }
-  bool may_have(const BloomFilter& filter, std::string_view item) {
-    allowed_ += kOrdinaryProbes;
-    return filter.may_have(item, &probes_);
-  }
-  // Setting a bit takes about three times as long as looking at one.
-  void count_add(const BloomShape& shape) { probes_ += 3 * shape.hashes; }
-
- private:
-  // An item of an ordinary filter needs fewer, so a command may have any number of those.
-  static constexpr uint64_t kOrdinaryProbes = 200;
-
-  const bool bounded_;
-  uint64_t probes_ = 0;
-  uint64_t allowed_ = 30'000'000;
-};
+// An item earns more than an ordinary filter needs, so a command may have any number of those.
+bool may_have_item(CommandContext& c, const BloomFilter& filter, std::string_view item) {
+  constexpr int64_t kOrdinaryProbes = 200;
+  uint64_t probes = 0;
+  const bool may_have = filter.may_have(item, &probes);
+  spend_probes(c, static_cast<int64_t>(probes) - kOrdinaryProbes);
+  return may_have;
+}
 
 // What a command says of a new filter. The server's options give the rest.
 struct BloomOptions {
@@ -119,10 +110,10 @@ void bf_reserve(CommandContext& c) {
 }
 
 // Replies, and returns whether the item was new.
-bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item, BloomWork& work) {
-  if (work.is_spent()) return refuse(c, kBloomTooSlow);
+bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item) {
+  if (c.steps().left < 0) return refuse(c, kBloomTooSlow);
   const BloomFilter& filter = BloomFilter::of(c.keyspace().find(c.db(), key)->collection());
-  if (work.may_have(filter, item)) {
+  if (may_have_item(c, filter, item)) {
     c.reply.boolean(false);
     return false;
   }
@@ -136,7 +127,7 @@ bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item,
     if (!c.may_make_value(filter.bytes() + next->bytes)) return false;
     add_bloom_layer(c, key, *next);
   }
-  work.count_add(filter.last_shape());
+  spend_probes(c, 3 * static_cast<int64_t>(filter.last_shape().hashes));  // Setting a bit is slow.
   c.edit(EffectType::kBloomAdd, key, item);
   c.reply.boolean(true);
   return true;
@@ -150,9 +141,8 @@ void add_bloom_items(CommandContext& c, size_t first, const BloomOptions& option
   if (!found && !create_bloom(c, found.key, options)) return;
   if (as_array) c.reply.array(c.argc() - first);
   bool added = false;
-  BloomWork work(c);
   for (const std::string_view item : c.args.subspan(first))
-    added |= add_bloom_item(c, found.key, item, work);
+    added |= add_bloom_item(c, found.key, item);
   if (added) c.notify(NotifyClass::kModule, c.command.spec.name, found.key);
 }
 
@@ -175,13 +165,12 @@ void bf_exists(CommandContext& c) {
   if (found.answered) return;
   const uint64_t start = c.reply.output().position();
   if (kAsArray) c.reply.array(c.argc() - 2);
-  BloomWork work(c);
   for (const std::string_view item : c.args.subspan(2)) {
-    if (work.is_spent()) {
+    if (c.steps().left < 0) {
       c.reply.output().rewind(start);
       return c.fail(kBloomTooSlow);
     }
-    c.reply.boolean(found && work.may_have(BloomFilter::of(found.collection()), item));
+    c.reply.boolean(found && may_have_item(c, BloomFilter::of(found.collection()), item));
   }
 }
 

@@ -49,8 +49,8 @@ bool JsonWork::equal(const json::Value& a, const json::Value& b) {
   return result;
 }
 
-JsonPath::JsonPath(const CommandContext& c, size_t i, json::Budget* shared)
-    : text_(i < c.argc() ? c.args[i] : "."), shared_(shared) {
+JsonPath::JsonPath(const CommandContext& c, size_t i)
+    : text_(i < c.argc() ? c.args[i] : "."), steps_(c.steps()) {
   Result<json::Path> path = json::Path::parse_of_command(text_);
   if (!path.ok()) throw JsonRefusal{"ERR " + path.status().message()};
   path_ = std::move(path.value());
@@ -59,8 +59,7 @@ JsonPath::JsonPath(const CommandContext& c, size_t i, json::Budget* shared)
 void JsonPath::select(
     const json::Value& root,
     const std::function<void(const json::Value&, const json::Place&)>& visit) const {
-  json::Budget& budget = shared_ != nullptr ? *shared_ : own_;
-  if (!json::select(path_, root, budget, visit)) throw JsonRefusal{kJsonPathTooSlow};
+  if (!json::select(path_, root, steps_, visit)) throw JsonRefusal{kJsonPathTooSlow};
 }
 
 bool JsonPath::append_matches(const json::Value& root, bool as_legacy, std::string* out) const {

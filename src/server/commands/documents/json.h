@@ -57,9 +57,8 @@ struct JsonMatch {
 // A path in a call. All of these throw JsonRefusal.
 class JsonPath {
  public:
-  // Argument `i`, or the legacy root if the call has none there. The paths of a call that has
-  // several share a budget, which outlives them.
-  JsonPath(const CommandContext& c, size_t i, json::Budget* shared = nullptr);
+  // Argument `i`, or the legacy root if the call has none there.
+  JsonPath(const CommandContext& c, size_t i);
 
   const json::Path& parsed() const { return path_; }
   bool legacy() const { return path_.legacy; }
@@ -74,8 +73,7 @@ class JsonPath {
 
   std::string_view text_;
   json::Path path_;
-  json::Budget* shared_;
-  mutable json::Budget own_;
+  StepBudget& steps_;
 };
 
 // Argument `i` in normal form.

@@ -40,8 +40,7 @@ size_t read_json_layout(CommandContext& c, json::Layout* layout) {
 // arrays.
 void append_json_paths(CommandContext& c, size_t first, const json::Value& root, std::string* out) {
   std::vector<JsonPath> paths;
-  json::Budget budget;
-  for (size_t i = first; i < c.argc(); ++i) paths.emplace_back(c, i, &budget);
+  for (size_t i = first; i < c.argc(); ++i) paths.emplace_back(c, i);
   const bool legacy = std::ranges::all_of(paths, &JsonPath::legacy);
   std::set<std::string_view> seen;
   for (size_t i = 0; i < paths.size(); ++i) {
@@ -116,7 +115,7 @@ std::optional<json::Place> new_json_place(const JsonPath& path, const json::Valu
   const json::Selector last = to_parent.segments.back().selectors[0];
   to_parent.segments.pop_back();
   std::optional<JsonMatch> parent;
-  json::Budget budget;
+  StepBudget budget;
   (void)json::select(
       to_parent, root, budget,
       [&parent](const json::Value& value, const json::Place& place) { parent = {value, place}; });
@@ -193,11 +192,10 @@ void json_mset(CommandContext& c) {
   std::map<std::string_view, Changed> by_key;
   std::deque<JsonArgument> values;
   std::deque<JsonEdits> all;
-  json::Budget budget;
   uint64_t repeated = 0;
   for (size_t i = 1; i < c.argc(); i += 3) {
     const JsonArgument& value = values.emplace_back(c, i + 2);
-    const JsonPath path(c, i + 1, &budget);
+    const JsonPath path(c, i + 1);
     const Lookup document = find_to_change(c, i, ObjectType::kDocument);
     if (document.answered) return;
     JsonEdits& edits = all.emplace_back(c, document);

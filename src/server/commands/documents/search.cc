@@ -204,9 +204,9 @@ bool begin_aggregator(CommandContext& c, IndexCall& call, const search::Aggregat
     return true;
   }
   if (!call.catch_up()) return false;  // Rows can be amended only until a scan begins.
-  auto room = std::make_unique<search::Room>(
-      c.server.hooks().memory_for_one(),
-      [&executor = c.server.executor()] { return executor.spare_memory(); });
+  auto room = std::make_unique<Charge>(
+      c.origin.request.budget, c.executor.spare(),
+      std::min(c.server.hooks().memory_for_one(), search::kMaxAggregationBytes));
   auto begun = search::Aggregator::begin(plan, call.sources(), c.within != nullptr,
                                          c.random().next(), std::move(room));
   if (!begun.ok()) {
