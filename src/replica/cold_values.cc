@@ -148,7 +148,7 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
   const uint64_t round = keyspace_.cold().rounds();
   const std::function<bool(const Object&)> may_go = [&](const Object& object) {
     return engine_.on_device(object.ref()) && !pinned_.contains(object.ref()) &&
-           !(stays && stays(object));
+           !keyspace_.parts().is_pinned(object.ref()) && !(stays && stays(object));
   };
   constexpr uint64_t kPagesPerLook = 1 << 20;  // bytes
   uint64_t freed = 0;

@@ -215,6 +215,8 @@ struct Command {
   }
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
   bool on_device() const { return (spec.flags & (kOnWal | kOnVolume)) != 0; }
+  // The command may read the values of keys that its arguments do not name.
+  bool finds_keys() const { return has(kReachesOut) || (spec.categories & kCatSearch) != 0; }
   // The command names no keys, and is about the caller's whole database, or all databases.
   bool on_all_keys() const {
     return (spec.categories & kCatKeyspace) != 0 && (spec.flags & (kWrite | kReadonly)) != 0 &&

@@ -5,6 +5,7 @@
 #include "replica/expire_due.h"
 #include "replica/shard.h"
 #include "server/executor.h"
+#include "server/request/needs.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -121,6 +122,11 @@ Object* CommandContext::find_read(DbId db, const KeyRef& key) {
   object->set_used();
   if (!client.settings.no_touch) keyspace_->use_clock().note_use(*object);
   return object;
+}
+
+void CommandContext::need_values(std::vector<std::string> cold_keys) const {
+  if (cold_keys.empty() || !keyspace_->parts().defers_reads()) return;
+  throw ValuesAreCold{client.settings.db, std::move(cold_keys)};
 }
 
 bool CommandContext::expect_type(const Object* object, ObjectType type) {

@@ -196,16 +196,21 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
 // What was written before the end stays, as after any other error within a command. What changes
 // data does not throw half way (Shard::emit).
 void Executor::answer_thrown(CommandContext& context, uint64_t start) {
+  context.reply.output().rewind(start);
+  const auto start_over = [&]() -> Preparation& {
+    if (context.origin.is_trial) throw;  // The branch tries all calls of its round again.
+    const bool can_undo = context.outer() == nullptr || rollback_.insist();
+    HF_ASSERT(can_undo);
+    context.start_over(CommandContext::Restart::kPrepared);
+    return context.origin.preparation();
+  };
   std::string error;
   try {
     throw;
   } catch (const PageIsCold& cold) {
-    if (context.origin.is_trial) throw;  // The branch tries all calls of its round again.
-    const bool can_undo = context.outer() == nullptr || rollback_.insist();
-    HF_ASSERT(can_undo);
-    context.origin.preparation().meet(context.keyspace().parts(), *cold.page);
-    context.reply.output().rewind(start);
-    return context.start_over(CommandContext::Restart::kPrepared);
+    return start_over().meet(context.shard(), *cold.page);
+  } catch (ValuesAreCold& cold) {
+    return start_over().meet(std::move(cold));
   } catch (const ValueUnreadable&) {
     error = errors::kUnreadable;
   } catch (const AskPrimary&) {
@@ -222,7 +227,6 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   } catch (const std::length_error&) {
     error = errors::kTooMuchMemory;
   }
-  context.reply.output().rewind(start);
   context.reply.error(error);
   const bool undoable = context.origin.is_trial || rollback_.active();
   if (undoable && context.command.has(kWrite)) cut_short_ = std::move(error);
@@ -281,7 +285,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
 // The commands of a transaction were prepared before it began, but those of a script are new.
 void Executor::prepare_or_run(CommandContext& nested, int64_t* clock_ns) {
   const Command& command = nested.command;
-  if (!command.spec.keys[0].has_keys() || command.has(kNoMandatoryKeys)) {
+  if (!(command.spec.keys[0].has_keys() || command.finds_keys()) || command.has(kNoMandatoryKeys)) {
     return run(nested, clock_ns);
   }
   CallOrigin& origin = nested.origin;

@@ -102,7 +102,7 @@ class Executor {
 
   std::unique_ptr<HotKeys> hot_keys;  // the last session of HOTKEYS, if any
   bool imports = false;               // a client does (CLIENT IMPORT-SOURCE), as of the last look
-  std::list<std::function<void()>> reading_sorts;  // that need much from the device (SortReads)
+  std::list<Preparation*> reading;    // the line of requests that read much from the device
 
  private:
   uint64_t usable_memory() const;

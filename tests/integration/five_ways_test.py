@@ -244,12 +244,10 @@ def test_the_ways_agree(state, way):
 
 @pytest.mark.parametrize("way", list(WAYS)[1:])
 def test_no_way_reads_on_the_spot_unless_the_bare_command_does(way):
-    """LIMITS says that a search inside MULTI or a script is one step."""
     when_bare = outcomes(cold_values, OneServer, bare)
-    one_step = ("ft.search", "ft.aggregate") if way in ("multi", "script") else ()
     check_none((case, [f"{got.waits} reads on the spot"] * (got.waits > 0))
                for case, got in outcomes(cold_values, *WAYS[way]).values()
-               if when_bare[case.number][1].waits == 0 and case.name not in one_step)
+               if when_bare[case.number][1].waits == 0)
 
 
 @pytest.mark.release

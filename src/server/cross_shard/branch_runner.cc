@@ -178,7 +178,9 @@ bool BranchRunner::prepare(Shard& shard, std::span<const ShardCall> calls,
 
 Preparation& BranchRunner::preparation(Participant::Preparing& state) const {
   if (state.preparation == nullptr) {
-    state.preparation = std::make_unique<Preparation>(host_.reactor, host_.memory, state.waker());
+    state.preparation =
+        std::make_unique<Preparation>(host_.reactor, host_.executor.shards(), host_.memory,
+                                      host_.origin.request.budget, nullptr, state.waker());
   }
   return static_cast<Preparation&>(*state.preparation);
 }
@@ -187,10 +189,9 @@ std::optional<std::string> BranchRunner::run(Shard& shard, std::span<const Shard
                                              Participant::Preparing& state, BranchWork& work,
                                              std::vector<CallResult>* results) {
   if (calls.empty()) return std::string();
-  std::string error;
   for (const ShardCall& call : calls) {
-    if (error = refusal(shard, call, call.in_script && !work.effects.empty()); !error.empty())
-      return error;
+    std::string reason = refusal(shard, call, call.in_script && !work.effects.empty());
+    if (!reason.empty()) return reason;
   }
   if (reads_too_much(shard, calls)) return std::string(kTooLargeForShards);
   Front& front = host_.client.front;
@@ -199,15 +200,13 @@ std::optional<std::string> BranchRunner::run(Shard& shard, std::span<const Shard
   may_start_over_ = state.preparation == nullptr || preparation(state).may_start_over();
   const size_t effects = work.effects.size(), messages = work.messages.size();
   const auto relayed = std::ssize(work.relayed);
-  bool waits = false;
+  std::optional<std::string> error;  // There is none if the trial starts over.
   try {
     error = try_calls(shard, calls, work, results);
   } catch (const PageIsCold& cold) {
-    preparation(state).meet(shard.keyspace().parts(), *cold.page);
-    work.effects.resize(effects);
-    work.messages.resize(messages);
-    work.relayed.erase(work.relayed.begin() + relayed, work.relayed.end());
-    waits = true;
+    preparation(state).meet(shard, *cold.page);
+  } catch (ValuesAreCold& cold) {
+    preparation(state).meet(std::move(cold));
   } catch (const ValueUnreadable&) {
     error = errors::kUnreadable;
   } catch (const ValueTooLarge&) {
@@ -225,7 +224,11 @@ std::optional<std::string> BranchRunner::run(Shard& shard, std::span<const Shard
   front.pubsub().take_held();
   front.relay().take_pending();
   host_.executor.take_cut_short();
-  return waits ? std::nullopt : std::optional(std::move(error));
+  if (error) return error;
+  work.effects.resize(effects);
+  work.messages.resize(messages);
+  work.relayed.erase(work.relayed.begin() + relayed, work.relayed.end());
+  return std::nullopt;
 }
 
 std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
@@ -363,7 +366,7 @@ void BranchRunner::run_command(CommandContext& outer, const ShardCall& call, Cal
       is_one_of_several(call) && command.has(kWrite) && parts.has_room(kMostBriefBytes);
   const PartStore::OtherLimit limit(parts, is_bounded ? kMostBriefBytes : parts.limit());
   bool& meets_pages = host_.origin.request.nesting.meets_pages;
-  parts.defer_reads(meets_pages = may_start_over_ && call.kind == ShardCall::kRun);
+  parts.defer_reads(meets_pages = may_start_over_ && call.kind != ShardCall::kReadAll);
   host_.executor.run_nested(outer, outer.reply, command, args, call.in_script);
   parts.defer_reads(meets_pages = false);
   count_result(outer.reply.output().unsent_bytes());

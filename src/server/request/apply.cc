@@ -7,6 +7,7 @@
 #include "resp/protocol/refusals.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard_request.h"
+#include "server/request/preparation.h"
 #include "server/script_run.h"
 #include "server/server.h"
 #include "server/sync/redis_source.h"
@@ -38,12 +39,17 @@ bool is_refusal(CommandContext& c, const ReplyWriter::Mark& start) {
   return script.turned_away;
 }
 
-// A transaction has been prepared for the values of its keys, so it can only meet pages.
-bool may_meet_cold_data(const Shards& shards, uint32_t flags) {
+// A transaction has been prepared for the values of the keys that it names.
+bool may_meet_cold_data(const Shards& shards, uint32_t flags, const Transaction* queue) {
+  const auto finds_keys = [](const Transaction::Queued& each) {
+    return each.command->finds_keys();
+  };
   const bool has_script = (flags & kNoMandatoryKeys) != 0;
-  return (has_script || (flags & kUsesPages) != 0) && shards.any([has_script](Shard& shard) {
-    return shard.keyspace().parts().cold_count() > 0 ||
-           (has_script && shard.keyspace().cold().count() > 0);
+  return shards.any([&](Shard& shard) {
+    if (shard.keyspace().parts().cold_count() > 0 && (has_script || (flags & kUsesPages) != 0))
+      return true;
+    return shard.keyspace().cold().count() > 0 &&
+           (has_script || (queue != nullptr && std::ranges::any_of(queue->commands(), finds_keys)));
   });
 }
 
@@ -83,7 +89,7 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   const bool has_script = (flags & kNoMandatoryKeys) != 0;
   NodeRequest::Nesting& nesting = request.nesting;
   nesting = {.home = route.keyless ? route.shard : nullptr,
-             .may_prepare = may_meet_cold_data(server_.shards(), flags)};
+             .may_prepare = may_meet_cold_data(server_.shards(), flags, transaction_.get())};
   if (source == nullptr && has_script) nesting.ends_ns = server_.executor().end_of_scripts(now_ns);
   if (rolls_back(*this, command, server_.options())) return 0;
   const auto may_reach = [&] {
@@ -105,7 +111,7 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   executor.begin(context, route, alone || undo ? 0 : server_.batch().run);
   if (undo) {
     executor.run_undoable(context, route, clock_ns, *undo);
-  } else if (!nests && !route.everywhere && context.keyspace().parts().cold_count() > 0) {
+  } else if (!nests && !route.everywhere && has_cold_data(context.shard())) {
     executor.run_or_meet_pages(context, clock_ns);
   } else {
     executor.run(context, clock_ns);

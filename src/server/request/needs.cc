@@ -19,7 +19,8 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
     Found found = find(key.index);
     const bool knows_length = command.reads_length && found.object != nullptr &&
                               found.object->cold() && found.object->cold_size().length > 0;
-    if (!knows_length) add_value(std::move(found), command.walks_pages);
+    if (!knows_length)
+      add_value(std::move(found), command.walks_pages ? Pages::kIfFew : Pages::kNone);
   }
 }
 
@@ -36,11 +37,14 @@ Needs::Found Needs::find(int logical_db, std::string_view name) const {
 }
 
 // A list or stream of moderate size comes back whole, like any other value.
-void Needs::add_value(Found found, bool with_pages) {
+void Needs::add_value(Found found, Pages which) {
   if (found.object == nullptr) return;
   Keyspace& keyspace = found.shard->keyspace();
-  const Parts* pages = with_pages ? pages_of(*found.object, keyspace.limits()) : nullptr;
-  if (pages != nullptr) found.pages = keyspace.parts().cold_pages_if_short(*pages);
+  const Parts* pages = which != Pages::kNone ? pages_of(*found.object, keyspace.limits()) : nullptr;
+  if (pages != nullptr) {
+    found.pages = which == Pages::kAll ? keyspace.parts().pages_to_read_whole(*pages)
+                                       : keyspace.parts().cold_pages_if_short(*pages);
+  }
   if ((!found.object->cold() && found.pages.empty()) || !added_.insert(found.object).second) return;
   if (found.object->cold()) cold_bytes += found.object->cold_size().bytes;
   for (const Part* page : found.pages) cold_bytes += page->size;

@@ -26,6 +26,12 @@ inline bool has_cold_data(Shard& shard) {
   return shard.keyspace().cold().may_exist() || shard.keyspace().parts().cold_count() > 0;
 }
 
+// Thrown by CommandContext::need_values().
+struct ValuesAreCold {
+  int db = 0;  // logical
+  std::vector<std::string> keys;
+};
+
 class Needs {
  public:
   // A key's object, or null if it is absent or not here.
@@ -34,7 +40,7 @@ class Needs {
     DbId db = 0;
     KeyRef key;
     const Object* object = nullptr;
-    std::vector<Part*> pages = {};  // the cold ones, if the object itself is in memory
+    std::vector<Part*> pages = {};  // those that are needed, if the object itself is in memory
   };
   struct Search {
     Collection list;
@@ -52,12 +58,13 @@ class Needs {
   // Does the same for words that were kept as strings.
   void add_kept(const Command& command, std::span<const std::string> words, int db);
   // Adds the whole value of a key that is going to be copied.
-  void add_copy(int its_db, std::string_view key) { add_value(find(its_db, key), true); }
+  void add_copy(int its_db, std::string_view key) { add_value(find(its_db, key), Pages::kIfFew); }
   bool empty() const { return cold.empty() && searches.empty() && !blocks && !awaits_copies; }
 
   // --- for the function of a row ---
   Found find(size_t argument) const { return find(db, args[argument]); }
-  void value(size_t argument) { add_value(find(argument), false); }
+  void value(size_t argument) { add_value(find(argument), Pages::kNone); }
+  void all_pages(size_t argument) { add_value(find(argument), Pages::kAll); }
   void search(size_t argument, const ListSearch::Wanted& wanted);
 
   Shards& shards;
@@ -74,8 +81,10 @@ class Needs {
   bool awaits_copies = false;  // The copies of the shard have to end first.
 
  private:
+  enum class Pages : uint8_t { kNone, kIfFew, kAll };
+
   Found find(int logical_db, std::string_view name) const;
-  void add_value(Found found, bool with_pages);
+  void add_value(Found found, Pages which);
 
   std::set<const Object*> added_;
 };

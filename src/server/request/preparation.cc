@@ -7,43 +7,75 @@
 
 namespace holdfast {
 
-// Searches come first, because values may leave memory again during a long one. Values that do not
-// fit together push each other out, so another round of reads is made only if the last has brought
-// at least half of them.
+Preparation::~Preparation() {
+  reactor_.cancel(timer_);
+  leave_line();
+}
+
+// Searches come first, because they may take long. Large values that do not fit together push each
+// other out, so another round of reads is made only if the last has brought at least half of them.
 Preparation::State Preparation::step(Needs& needs, bool has_room) {
   constexpr int64_t kCopiesLookMs = 50;
-  if (awaited_ > 0) return State::kWaits;
+  constexpr int64_t kLookMs = 1000;  // Nobody calls back if the shard goes.
+  if (awaits_reads()) return wake_after(kLookMs);
   for (const Met& met : met_) needs.add_kept(*met.command, met.words, met.db);
   for (const Needs::Search& needed : needs.searches) {
     if (search(needed) == State::kWaits) return State::kWaits;
   }
+  for (const std::string& key : met_values_.keys) needs.add_copy(met_values_.db, key);
   for (const Needs::Found& found : needs.cold) {
     if (found.object->cold()) memory_.want(*found.object);
   }
   if (!has_room && !needs.cold.empty() && asked_ == kUnasked) return State::kLacksRoom;
   const size_t missing = needs.cold.size() + (needs.blocks ? 1 : 0);
   if (missing > 0 && missing <= asked_ / 2) {
+    if (!has_turn(reads_.bytes() + needs.cold_bytes)) return wake_after(kLookMs);
     asked_ = missing;
     fetch(needs);
-    if (awaited_ > 0) return State::kWaits;
+    if (awaits_reads()) return wake_after(kLookMs);
   }
-  return needs.awaits_copies ? wake_after(kCopiesLookMs) : State::kReady;
+  if (!needs.awaits_copies) return State::kReady;
+  leave_line();
+  return wake_after(kCopiesLookMs);
 }
 
 void Preparation::fetch(const Needs& needs) {
-  const std::function<void()> arrived = lifetime_.guard([this] {
-    HF_ASSERT(awaited_ > 0);
-    if (--awaited_ == 0) wake_();
-  });
-  awaited_ = needs.cold.size();
   for (const Needs::Found& found : needs.cold) {
-    if (found.pages.empty()) {
-      found.shard->cold_values().fetch(found.db, found.key, *found.object, arrived);
-    } else {
-      found.shard->keyspace().parts().fetch_all(found.pages, arrived);
-    }
+    if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object);
+    for (const Part* page : found.pages) reads_.add(*found.shard, *page);
   }
-  if (needs.blocks && !needs.blocks(arrived)) ++awaited_;
+  met_values_ = {};
+  awaits_blocks_ = needs.blocks && !needs.blocks(lifetime_.guard([this] {
+    awaits_blocks_ = false;
+    wake_();
+  }));
+}
+
+bool Preparation::has_turn(uint64_t bytes) {
+  if (line_ == nullptr || bytes <= kFewBytes) return true;
+  if (std::exchange(line_bytes_, bytes) == 0) line_->push_back(this);
+  awaits_turn_ = true;
+  give_turns();
+  return !awaits_turn_;
+}
+
+void Preparation::leave_line() {
+  if (std::exchange(line_bytes_, 0) == 0) return;
+  line_->erase(std::ranges::find(*line_, this));
+  give_turns();
+}
+
+// A request that needs more than the share waits until it is the first, and lets others pass.
+void Preparation::give_turns() {
+  const uint64_t share = memory_.bytes() / kShareOfLimit;
+  uint64_t taken = 0;
+  for (Preparation* each : *line_) {
+    const uint64_t bytes = each == line_->front() ? 0 : each->line_bytes_;
+    if (bytes > share) continue;
+    taken += bytes;
+    if (taken > share) return;
+    if (std::exchange(each->awaits_turn_, false) && each != this) each->wake_after(0);
+  }
 }
 
 Preparation::State Preparation::search(const Needs::Search& needed) {
@@ -79,13 +111,12 @@ Preparation::State Preparation::wake_after(int64_t ms) {
 // Too much would be forgotten again before it is used. The values on their way are taken to be as
 // large as the next one.
 void Preparation::read_ahead(const Needs& needs, uint64_t limit) {
-  constexpr uint64_t kAheadShare = 16;  // of the limit
   for (const Needs::Found& found : needs.cold) {
     ColdValues& values = found.shard->cold_values();
     if (!found.object->cold() || values.fetching() >= ColdValues::kMaxAhead) continue;
     const uint64_t count =
         1 + needs.shards.sum([](Shard& shard) { return shard.cold_values().fetching(); });
-    if (limit == 0 || count * found.object->cold_size().bytes <= limit / kAheadShare) {
+    if (limit == 0 || count * found.object->cold_size().bytes <= limit / kShareOfLimit) {
       values.fetch(found.db, found.key, *found.object, nullptr);
     }
   }
@@ -109,20 +140,29 @@ bool Preparation::serves(const Needs& needs) const {
 bool Preparation::meet(const Command& command, std::span<const std::string_view> args, int db) {
   Met met{&command, {args.begin(), args.end()}, db};
   if (std::ranges::find(met_, met) != met_.end()) return false;
-  HF_ASSERT(may_start_over());
-  ++starts_;
   met_.push_back(std::move(met));
-  asked_ = kUnasked;
-  wake_after(0);
+  start_over();
   return true;
 }
 
-void Preparation::meet(PartStore& parts, const Part& page) {
-  constexpr int64_t kLookMs = 1000;  // Nobody calls back if the shard goes.
+void Preparation::meet(ValuesAreCold values) {
+  met_values_ = std::move(values);
+  start_over();
+}
+
+void Preparation::meet(Shard& shard, const Part& page) {
+  const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
+  for (const Part* each : shard.keyspace().parts().cold_pages_around(page, neighbours)) {
+    reads_.add(shard, *each);
+  }
+  start_over();
+}
+
+void Preparation::start_over() {
   HF_ASSERT(may_start_over());
-  const size_t neighbours = (size_t{1} << 2 * starts_++) - 1;
-  parts.fetch_all(parts.cold_pages_around(page, neighbours), lifetime_.guard(wake_));
-  wake_after(kLookMs);
+  ++starts_;
+  asked_ = kUnasked;
+  wake_after(0);
 }
 
 }  // namespace holdfast

@@ -5,14 +5,19 @@
 // wait, and runs once it lacks nothing or another wait would not help. A handler reads on the spot
 // what is missing then, and ColdStats::waited counts that.
 //
-// Some needs show only while a request runs: the commands of a script, and the pages that a handler
-// walks into. The request is then undone, prepared for them, and started over.
+// Some needs show only while a request runs: the commands of a script, the pages that a handler
+// walks into, and the keys that it computes. The request is then undone, prepared for them, and
+// started over.
+//
+// Requests that read much stand in a line. The first may read any amount, and the others share a
+// sixteenth of memory.limit. So a burst of them takes little more memory than one.
 //
 // Threads: the reactor's only.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
@@ -20,6 +25,7 @@
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
+#include "replica/cold_reads.h"
 #include "replica/transactions/participant.h"
 #include "server/memory_limit.h"
 #include "server/request/needs.h"
@@ -29,15 +35,24 @@ namespace holdfast {
 class Preparation final : public BranchPreparation {
  public:
   enum class State : uint8_t { kReady, kWaits, kLacksRoom };
+  using Line = std::list<Preparation*>;
+  static constexpr uint64_t kFewBytes = 64 << 10;  // They need no place in the line.
 
-  // After kWaits, `wake` is called in a later turn. It has to post the next step, because a value
-  // that has arrived is sure to stay only until then.
-  Preparation(Reactor& reactor, MemoryLimit& memory, std::function<void()> wake)
-      : reactor_(reactor), memory_(memory), wake_(std::move(wake)) {}
-  ~Preparation() override { reactor_.cancel(timer_); }
+  // After kWaits, `wake` is called in a later turn. It has to post the next step, because a large
+  // value is sure to stay only until then. Without a `line` the request never waits for others.
+  Preparation(Reactor& reactor, Shards& shards, MemoryLimit& memory, Budget& budget, Line* line,
+              std::function<void()> wake)
+      : reactor_(reactor),
+        memory_(memory),
+        line_(line),
+        wake_(std::move(wake)),
+        reads_(shards, budget, wake_) {}
+  ~Preparation() override;
 
   // `needs`: those of the request's own commands, as of now. `has_room`: values may be read.
   State step(Needs& needs, bool has_room);
+  // The request waits for something else, and others must not wait with it.
+  void leave_line();
   // Reads for a later request of a pipeline, as far as the memory `limit` allows.
   static void read_ahead(const Needs& needs, uint64_t limit);
 
@@ -48,11 +63,13 @@ class Preparation final : public BranchPreparation {
   // The request starts over for this command of a script. False: it has tried that already.
   bool meet(const Command& command, std::span<const std::string_view> args, int db);
   // The request starts over for this page. Each start brings four times as many as the last.
-  void meet(PartStore& parts, const Part& page);
+  void meet(Shard& shard, const Part& page);
+  void meet(ValuesAreCold values);
 
  private:
   static constexpr int kMaxStarts = 5;
   static constexpr size_t kMaxSearches = 16;  // Each keeps a pointer for every page of its list.
+  static constexpr uint64_t kShareOfLimit = 16;
   static constexpr size_t kUnasked = SIZE_MAX;
 
   struct Met {
@@ -62,18 +79,26 @@ class Preparation final : public BranchPreparation {
     bool operator==(const Met&) const = default;
   };
 
+  void start_over();
+  bool has_turn(uint64_t bytes);
+  void give_turns();
   void fetch(const Needs& needs);
+  bool awaits_reads() const { return reads_.under_way() || awaits_blocks_; }
   State search(const Needs::Search& needed);
   State wake_after(int64_t ms);
 
   Reactor& reactor_;
   MemoryLimit& memory_;
+  Line* const line_;
   const std::function<void()> wake_;
+  ColdReads reads_;
   TimerId timer_ = 0;
   size_t asked_ = kUnasked;  // values in the last round of reads
-  size_t awaited_ = 0;       // those that are still on their way
+  uint64_t line_bytes_ = 0;  // for which it stands in the line; 0: it does not
+  bool awaits_turn_ = false, awaits_blocks_ = false;
   int starts_ = 0;
   std::vector<Met> met_;
+  ValuesAreCold met_values_;  // until they are asked for
   std::vector<std::unique_ptr<ListSearch>> searches_;
   Lifetime lifetime_;
 };

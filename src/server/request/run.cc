@@ -148,6 +148,9 @@ BlockReason Session::prepare(const Command& command, std::span<const std::string
                  std::bind_front(&Needs::add, &needs));
   if (route.spans) return needs.cold.empty() ? BlockReason::kNone : BlockReason::kRoom;
   if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
+  // The request is about to be turned away, and would give up its place in the line.
+  if (shared_link != nullptr && needs.cold_bytes > Preparation::kFewBytes)
+    return BlockReason::kRoom;
   const Preparation::State state = preparation().step(needs, has_room);
   if (source != nullptr) source->awaits_copies = needs.awaits_copies;
   if (state == Preparation::State::kReady) return BlockReason::kNone;
@@ -168,8 +171,9 @@ void Session::read_ahead(size_t place) {
 
 Preparation& Session::preparation() {
   if (request.preparation == nullptr) {
-    request.preparation =
-        std::make_unique<Preparation>(server_.reactor(), server_.memory(), [this] {
+    request.preparation = std::make_unique<Preparation>(
+        server_.reactor(), server_.shards(), server_.memory(), request.budget,
+        source == nullptr ? &server_.executor().reading : nullptr, [this] {
           if (block_reason_ == BlockReason::kData) unblock();
         });
   }
@@ -305,6 +309,10 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
 
 void Session::wait_for(BlockReason reason) {
   if (reason == BlockReason::kPause) request.over_shards.reset();  // Its locks can go.
+  if (request.preparation && reason != BlockReason::kData && reason != BlockReason::kRoom &&
+      reason != BlockReason::kTurn) {
+    request.preparation->leave_line();
+  }
   request.has_waited = true;
   if (blocked()) return;  // The command has begun, and has said itself what it waits for.
   if (reason == BlockReason::kMove) {

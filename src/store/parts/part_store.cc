@@ -190,6 +190,18 @@ uint64_t PartStore::forget_bytes(Part& part) {
   return part.size;
 }
 
+uint64_t PartStore::cool_page(Part& page) {
+  if (!is_pinned(page.ref)) return forget_bytes(page);
+  unlist(page);
+  return 0;
+}
+
+void PartStore::unpin(RecordRef ref) {
+  if (const auto pin = pinned_.find(ref); pin != pinned_.end()) pinned_.erase(pin);
+  Part* page = find(ref);
+  if (page != nullptr && page->data != nullptr && page->alone() && !page->moving) want(*page);
+}
+
 // What a consumer has taken from a queue leaves memory at once, not with the next checkpoint.
 void PartStore::died(Part& part) {
   if (part.ref == 0) return;
@@ -243,6 +255,12 @@ void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)>
                 });
 }
 
+Part* PartStore::find_cold_page(RecordRef ref) const {
+  Part* part = find(ref);
+  const bool is_cold = part != nullptr && part->data == nullptr && part->died == Part::kAlive;
+  return is_cold && is_page(*part) && device_.on_device(ref) ? part : nullptr;
+}
+
 // A page that is gone or moved by the time it is read is not found. An error is not believed before
 // load() has seen it.
 void PartStore::fetch_page(Part& page, std::function<void()> done) {
@@ -287,12 +305,14 @@ std::vector<Part*> PartStore::cold_pages_around(const Part& page, size_t most) c
   return cold;
 }
 
-void PartStore::fetch_all(const std::vector<Part*>& pages, std::function<void()> done) {
-  HF_ASSERT(!pages.empty());
-  const auto one_done = [left = std::make_shared<size_t>(pages.size()), done = std::move(done)] {
-    if (--*left == 0) done();
-  };
-  for (Part* page : pages) fetch_page(*page, one_done);
+std::vector<Part*> PartStore::pages_to_read_whole(const Parts& pages) const {
+  std::vector<Part*> all;
+  if (cold_count_ == 0 || !has_room(pages.bytes())) return all;
+  for (Part* page = pages.first_; page != nullptr; page = page->next) {
+    if (page->died == Part::kAlive && readable(*page)) all.push_back(page);
+  }
+  if (std::ranges::count(all, nullptr, &Part::data) == 0) all.clear();
+  return all;
 }
 
 // Queues share what may be read ahead. How many are being consumed shows in the number of pages
@@ -328,7 +348,7 @@ void PartStore::read_ahead(Part& from, bool forward) {
 uint64_t PartStore::cool_recent(uint64_t bytes, uint64_t kept_bytes) {
   uint64_t freed = 0;
   while (freed < bytes && recent_bytes_ > kept_bytes && readable(*oldest(recent_))) {
-    freed += forget_bytes(*oldest(recent_));
+    freed += cool_page(*oldest(recent_));
   }
   return freed;
 }
@@ -337,10 +357,10 @@ uint64_t PartStore::cool(uint64_t bytes, bool unread) {
   uint64_t freed = 0;
   for (Part* page; freed < bytes && (page = oldest(written_)) != nullptr;) {
     if (!unread && !readable(*page)) break;  // nor are those behind it
-    freed += forget_bytes(*page);
+    freed += cool_page(*page);
   }
   while (freed < bytes && wanted_bytes_ > most_wanted_ && readable(*oldest(wanted_))) {
-    freed += forget_bytes(*oldest(wanted_));
+    freed += cool_page(*oldest(wanted_));
   }
   return freed + cool_recent(bytes - std::min(bytes, freed), share_ / 2);
 }

@@ -21,6 +21,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -144,10 +145,19 @@ class PartStore {
   // While this is on, a page that could be fetched in the background is not read: PageIsCold is
   // thrown instead.
   void defer_reads(bool on) { defers_reads_ = on; }
+  bool defers_reads() const { return defers_reads_; }
+  // The page or value of a pinned record does not leave memory.
+  void pin(RecordRef ref) { pinned_.insert(ref); }
+  void unpin(RecordRef ref);
+  bool is_pinned(RecordRef ref) const { return !pinned_.empty() && pinned_.contains(ref); }
+  // All pages that have a readable record, unless none is cold or they would not fit into memory.
+  std::vector<Part*> pages_to_read_whole(const Parts& pages) const;
   // The page and up to `most` cold ones on each side of it, as far as they can stay in memory.
   std::vector<Part*> cold_pages_around(const Part& page, size_t most) const;
-  // Has them read back, and calls `done` in a later turn, also if some could not be read.
-  void fetch_all(const std::vector<Part*>& pages, std::function<void()> done);
+  // Null unless the record is that of a living page which is on the device only.
+  Part* find_cold_page(RecordRef ref) const;
+  // Has the page read back, and calls `done` in a later turn, also if it could not be read.
+  void fetch_page(Part& page, std::function<void()> done);
   // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
   // read before the next checkpoint has finished, so V4 can wait.
   uint64_t cool(uint64_t bytes, bool unread = false);
@@ -175,10 +185,10 @@ class PartStore {
   bool is_short(const Parts& pages) const { return pages.bytes() < limits_.large_bytes; }
   uint64_t staying() const;
   uint64_t window_of(Parts& pages);
-  void fetch_page(Part& page, std::function<void()> done);
   void want(Part& part);
   void unlist(Part& part);
   uint64_t forget_bytes(Part& part);
+  uint64_t cool_page(Part& page);
 
   const CollectionLimits& limits_;
   Device device_;
@@ -191,6 +201,7 @@ class PartStore {
   std::map<RecordRef, Part*> by_ref_;
   std::map<RecordRef, StoredHead> heads_;
   std::deque<Released> released_;
+  std::unordered_multiset<RecordRef> pinned_;
   bool withholds_ = false;
   bool defers_reads_ = false;
   uint64_t bytes_ = 0;  // of by_ref_
@@ -198,6 +209,7 @@ class PartStore {
   std::deque<std::shared_ptr<Parts>> to_sweep_;
 
   // Parts that have both a record and their bytes are in one of these lists, the oldest first.
+  // Only a pinned page may be in none.
   PartLink written_;  // pages, which are the first to go when memory is short
   PartLink wanted_;   // pages of large values that were read, or are about to be
   PartLink recent_;   // the same of other values, and the pages at their ends

@@ -99,6 +99,32 @@ TEST_CASE("preparation: a script that meets one cold value after another still e
   CHECK(f.reads_on_the_spot() == kValues - 5);
 }
 
+TEST_CASE("preparation: a sort in a transaction or script has the values of its patterns read") {
+  for (const bool in_script : {false, true}) {
+    ColdServer f;
+    Words push = {"RPUSH", "ids"};
+    for (int i = 0; i < kValues; ++i) push.push_back(std::to_string(i));
+    const Words sort = {"SORT", "ids", "BY", "*", "ALPHA", "GET", "*", "LIMIT", "0", "1"};
+    Words script = {"EVAL", "return redis.call(unpack(ARGV))", "0"};
+    script.insert(script.end(), sort.begin(), sort.end());
+    CHECK(f.exec({push, in_script ? script : sort}) == "*2\r\n:20\r\n*1\r\n" + bulk(job(0)));
+    CHECK(f.reads_on_the_spot() == 0);
+  }
+}
+
+TEST_CASE("preparation: what was read stays in memory until its request ends, and no longer") {
+  ColdServer f;
+  const auto cool = [&f] { f.shard().cold_values().cool(UINT64_MAX, 1'000'000); };
+  const auto hook = f.reactor().add_hook(cool);
+  CHECK(f.exec({{"MGET", "1", "2"}, {"SORT", "q", "ALPHA", "LIMIT", "0", "1"}}) ==
+        "*2\r\n*2\r\n" + bulk(job(1)) + bulk(job(2)) + "*1\r\n" + bulk(job(0)));
+  f.reactor().remove_hook(hook);
+  CHECK(f.reads_on_the_spot() == 0);
+  cool();
+  CHECK(f.keyspace().parts().cold_count() > 300);
+  CHECK(f.keyspace().cold().count() >= kValues);
+}
+
 TEST_CASE("preparation: a script does not start over after what cannot be undone") {
   ColdServer f;
   const std::string script =

@@ -9,20 +9,18 @@
 #include <cstdlib>
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "server/commands/data/hashes.h"
-#include "server/commands/data/sort_reads.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/request/needs.h"
 #include "server/server.h"
-#include "server/session.h"
-#include "store/collection_pieces.h"
 #include "store/parts/in_parts.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
@@ -49,48 +47,59 @@ struct Item {
   const std::string* by = nullptr;  // what it is sorted by alphabetically; null: no such value
 };
 
-// One pass of a sort through its data. A rehearsal only finds out what has to come from the device.
 struct SortPass {
   CommandContext& c;
   const SortOptions& options;
-  SortReads& reads;
-  bool is_rehearsal;
-  mutable Charge copies{c.origin.request.budget, c.executor.spare()};
-  mutable std::deque<std::string> texts = {};
-
-  const Object* find(const KeyRef& key) const {
-    if (is_rehearsal) return reads.want_value(c, key);
-    reads.restore(c, key);
-    return c.find_read(key);
-  }
+  // A short request can name the value that a pattern leads to many times.
+  Charge copies{c.origin.request.budget, c.executor.spare()};
+  std::deque<std::string> texts = {};  // of Item::by
 };
 
 // --- patterns ---
 
-// What a pattern leads to for an element: the star stands for it, "->" leads to a field of a hash,
-// "#" is the element. Nothing when there is no such value. The text is valid until the next lookup.
+// The key that a pattern leads to: its star stands for the element. "->" leads on to a `field`.
+std::optional<std::string> key_of_pattern(std::string_view pattern, std::string_view element,
+                                          std::string_view* field) {
+  const size_t star = pattern.find('*');
+  if (star == std::string_view::npos) return std::nullopt;
+  const size_t arrow = pattern.find("->", star + 1);
+  if (arrow != std::string_view::npos && arrow + 2 < pattern.size()) {
+    *field = pattern.substr(arrow + 2);
+    pattern = pattern.substr(0, arrow);
+  }
+  std::string key(pattern.substr(0, star));
+  key.append(element).append(pattern.substr(star + 1));
+  return key;
+}
+
+// The value that a pattern leads to, if there is one; "#" is the element. The text is valid until
+// the next lookup.
 std::optional<std::string_view> lookup(const SortPass& pass, std::string_view pattern,
                                        std::string_view element, IntScratch& scratch) {
   if (pattern == "#") return element;
-  const size_t star = pattern.find('*');
-  if (star == std::string_view::npos) return std::nullopt;
-  std::string_view name = pattern;
   std::string_view field;
-  const size_t arrow = pattern.find("->", star + 1);
-  if (arrow != std::string_view::npos && arrow + 2 < pattern.size()) {
-    name = pattern.substr(0, arrow);
-    field = pattern.substr(arrow + 2);
-  }
-  std::string key(name.substr(0, star));
-  key.append(element).append(name.substr(star + 1));
-  const Object* object = pass.find(pass.c.keyspace().key(key));
-  if (object == nullptr) return std::nullopt;
-  if (field.empty()) {
-    if (object->type() != ObjectType::kString) return std::nullopt;
-    return object->string(scratch);
-  }
-  if (object->type() != ObjectType::kHash) return std::nullopt;
+  const std::optional<std::string> key = key_of_pattern(pattern, element, &field);
+  const Object* object = key ? pass.c.find_read(pass.c.keyspace().key(*key)) : nullptr;
+  const ObjectType type = field.empty() ? ObjectType::kString : ObjectType::kHash;
+  if (object == nullptr || object->type() != type) return std::nullopt;
+  if (field.empty()) return object->string(scratch);
   return LiveFields(pass.c, object).value(field, scratch);
+}
+
+void need_values_of(CommandContext& c, std::span<const std::string_view> patterns,
+                    const std::vector<Item>& items) {
+  if (c.keyspace().cold().count() == 0) return;
+  std::unordered_set<const Object*> seen;
+  std::vector<std::string> cold;
+  for (std::string_view field; const std::string_view pattern : patterns) {
+    for (const Item& item : items) {
+      const std::optional<std::string> key = key_of_pattern(pattern, item.text, &field);
+      if (!key) break;
+      const Object* object = c.keyspace().find(c.db(), c.keyspace().key(*key));
+      if (object != nullptr && object->cold() && seen.insert(object).second) cold.push_back(*key);
+    }
+  }
+  c.need_values(std::move(cold));
 }
 
 // --- arguments ---
@@ -151,33 +160,13 @@ bool parse(CommandContext& c, bool may_store, SortOptions* options) {
 
 // --- elements ---
 
-void add_pages(const SortPass& pass, Parts& pages, std::vector<Item>* items) {
-  const auto add = [items](EffectType, std::string_view push) {
-    for (Reader in(push.substr(sizeof(ListSide))); !in.at_end();) {
-      items->push_back({std::string(in.sized_bytes()), 0, {}});
-    }
-  };
-  const Hold hold(pages);
-  for (const Part* page = hold.first(); page != nullptr; page = hold.next(*page)) {
-    read_page(ObjectType::kList, *page, pass.reads.page(*page, !pass.is_rehearsal), add);
-  }
-}
-
-// Null if the object is no list, or cannot have pages on the device only.
-Parts* stored_pages(const Object* object) {
-  Parts* pages = object == nullptr ? nullptr : any_pages_of(*object);
-  return pages != nullptr && pages->home() != nullptr ? pages : nullptr;
-}
-
 // In the order they have: that of the list, of the scores; of a set any.
-std::vector<Item> elements(const SortPass& pass, const Object* object) {
+std::vector<Item> elements(const Object* object) {
   std::vector<Item> items;
   if (object == nullptr) return items;
   const Collection value = object->collection();
   items.reserve(collection_type(object->type()).size(value));
-  if (Parts* pages = stored_pages(object)) {
-    add_pages(pass, *pages, &items);
-  } else if (object->type() == ObjectType::kList) {
+  if (object->type() == ObjectType::kList) {
     IntScratch scratch;
     for (ListCursor at(value, 0, true); at.valid(); at.step()) {
       items.push_back({std::string(element_text(at.get(), scratch)), 0, {}});
@@ -203,7 +192,7 @@ bool to_score(const std::string& text, double* score) {
 
 // What the items are sorted by; false if that should be a number and is none. Equal elements lead
 // to the same value, so a long one is copied or parsed only for the first of them.
-bool weigh(const SortPass& pass, std::vector<Item>* items) {
+bool weigh(SortPass& pass, std::vector<Item>* items) {
   constexpr size_t kLongBytes = 128;
   const SortOptions& options = pass.options;
   bool numbers = true;
@@ -295,7 +284,7 @@ void reply_items(const SortPass& pass, const std::vector<Item>& items) {
 }
 
 // As a list; a value that is not there is an empty string in it.
-void store_items(const SortPass& pass, const std::vector<Item>& items) {
+void store_items(SortPass& pass, const std::vector<Item>& items) {
   CommandContext& c = pass.c;
   const SortOptions& options = pass.options;
   std::string operands;  // The buffer of the server would stay large after a refusal.
@@ -321,37 +310,7 @@ void store_items(const SortPass& pass, const std::vector<Item>& items) {
   c.reply.integer(static_cast<int64_t>(items.size() * std::max<size_t>(1, options.get.size())));
 }
 
-// --- the device ---
-
-// The pages say which keys BY leads to, and those say which keys GET needs.
-void rehearse(const SortPass& pass, const Object* object) {
-  const SortOptions& options = pass.options;
-  if (Parts* pages = stored_pages(object)) pass.reads.want_pages(*pages);
-  const bool has_patterns = (options.sorts && !options.by.empty()) || !options.get.empty();
-  if (pass.reads.misses() || !has_patterns || pass.c.keyspace().cold().count() == 0) return;
-  std::vector<Item> items = elements(pass, object);
-  if (options.sorts && !weigh(pass, &items)) return;
-  if (pass.reads.misses() || options.get.empty()) return;
-  if (options.count >= 0 || options.offset > 0) arrange(options, &items);
-  IntScratch scratch;
-  for (const Item& item : items) {
-    for (const std::string_view pattern : options.get) lookup(pass, pattern, item.text, scratch);
-  }
-}
-
-// True: the command runs again when more has come from the device.
-bool misses_reads(const SortPass& rehearsal, const Object* object) {
-  SortReads& reads = rehearsal.reads;
-  reads.go_on(rehearsal.c);
-  if (reads.misses() || !reads.may_look()) return reads.misses();
-  rehearse(rehearsal, object);
-  reads.looked(rehearsal.c);
-  reads.go_on(rehearsal.c);
-  return reads.misses();
-}
-
 void sort(CommandContext& c, bool may_store) {
-  constexpr int64_t kLookMs = 1000;  // Nobody wakes the session if the shard goes.
   SortOptions options;
   if (!parse(c, may_store, &options)) return;
   const Object* object = c.find_read(c.key(1));
@@ -369,20 +328,14 @@ void sort(CommandContext& c, bool may_store) {
     }
   }
   if (object != nullptr) expect_room_for(*object);
-  const bool may_pause = c.may_pause() && !c.borrows();
-  std::unique_ptr<CallProgress> progress =
-      may_pause ? std::move(c.origin.request.progress) : nullptr;
-  if (progress == nullptr) progress = std::make_unique<SortReads>();
-  auto& reads = static_cast<SortReads&>(*progress);
-  if (may_pause && misses_reads({c, options, reads, true}, object)) {
-    return c.repeat(std::move(progress), kLookMs);
-  }
-  const SortPass pass{c, options, reads, false};
-  std::vector<Item> items = elements(pass, object);
+  SortPass pass{c, options};
+  std::vector<Item> items = elements(object);
+  if (options.sorts) need_values_of(c, {&options.by, 1}, items);
   if (options.sorts && !weigh(pass, &items)) {
     return c.fail("ERR One or more scores can't be converted into double");
   }
   arrange(options, &items);
+  need_values_of(c, options.get, items);
   if (options.store_at != 0) {
     store_items(pass, items);
   } else {
@@ -392,6 +345,7 @@ void sort(CommandContext& c, bool may_store) {
 
 void sort_command(CommandContext& c) { sort(c, true); }
 void sort_ro_command(CommandContext& c) { sort(c, false); }
+void sort_needs(Needs& needs) { needs.all_pages(1); }
 
 constexpr uint32_t kSorted = kCatSet | kCatSortedSet | kCatList | kCatDangerous;
 constexpr std::string_view kComplexity =
@@ -401,21 +355,23 @@ constexpr std::string_view kComplexity =
 constexpr OptionArguments kSortOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1}, {"get", 1}};
 
 constexpr CommandSpec kSortCommands[] = {
-    kGenericRows.in(kSorted).row("sort", -2, kWrite | kDenyOom | kMovableKeys | kReachesOut,
-                                 {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
-                                  KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
-                                 sort_command, "1.0.0", kComplexity,
-                                 "Sort the elements in a list, set or sorted set",
-                                 "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern "
-                                 "...]] [ASC | DESC] [ALPHA] "
-                                 "[STORE destination]",
-                                 {}, kSortOptions),
-    kGenericRows.in(kSorted).row(
-        "sort_ro", -2, kReadonly | kMovableKeys | kReachesOut,
-        {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, sort_ro_command, "7.0.0", kComplexity,
-        "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-        "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
-        "[ALPHA]"),
+    kGenericRows.in(kSorted)
+        .row("sort", -2, kWrite | kDenyOom | kMovableKeys | kReachesOut,
+             {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
+              KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
+             sort_command, "1.0.0", kComplexity, "Sort the elements in a list, set or sorted set",
+             "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern "
+             "...]] [ASC | DESC] [ALPHA] "
+             "[STORE destination]",
+             {}, kSortOptions)
+        .needing(sort_needs),
+    kGenericRows.in(kSorted)
+        .row("sort_ro", -2, kReadonly | kMovableKeys | kReachesOut,
+             {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, sort_ro_command, "7.0.0", kComplexity,
+             "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
+             "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
+             "[ALPHA]")
+        .needing(sort_needs),
 };
 
 }  // namespace

@@ -20,7 +20,7 @@
 
 #include "search/aggregate/aggregator.h"
 #include "search/search.h"
-#include "server/commands/place_in_line.h"
+#include "server/commands/documents/place_in_line.h"
 #include "server/commands/within.h"
 #include "server/context.h"
 #include "server/search/freed_in_steps.h"

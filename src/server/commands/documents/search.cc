@@ -52,7 +52,13 @@ void ft_info(CommandContext& c) {
 
 // Values that are on the device only are fetched ahead, side by side. One that is missing
 // nevertheless is read on the spot. False: the call has paused.
-bool read_unread(IndexCall& call, auto& reader, const auto& read_next) {
+bool read_unread(CommandContext& c, IndexCall& call, auto& reader, const auto& read_next) {
+  if (!call.may_pause() && reader.has_unread()) {
+    std::vector<std::string> cold;
+    reader.look_ahead(UINT32_MAX,
+                      [&cold](auto&, const KeyRef& key, auto&) { cold.emplace_back(key.bytes); });
+    c.need_values(std::move(cold));
+  }
   std::shared_ptr<size_t>& fetching = call.progress().fetching;
   const auto fetch = [&](search::Index& index, const KeyRef& key, const Object& object) {
     if (fetching == nullptr) fetching = std::make_shared<size_t>(0);
@@ -75,7 +81,7 @@ bool read_unread(IndexCall& call, auto& reader, const auto& read_next) {
 
 bool read_page(CommandContext& c, IndexCall& call) {
   search::Search& search = *call.progress().search;
-  return read_unread(call, search, [&] { search.read_next(c.server.hooks().memory_for_one()); });
+  return read_unread(c, call, search, [&] { search.read_next(c.server.hooks().memory_for_one()); });
 }
 
 // Nothing if the call is answered, or has paused.
@@ -223,7 +229,7 @@ void aggregate_steps(CommandContext& c, IndexCall& call, const search::Aggregati
   search::Aggregator& aggregator = *call.progress().aggregator;
   const std::function<void()> check = [&call] { call.check_time(); };
   while (true) {
-    if (!read_unread(call, aggregator, [&aggregator] { aggregator.read_next(); })) return;
+    if (!read_unread(c, call, aggregator, [&aggregator] { aggregator.read_next(); })) return;
     if (!aggregator.step(mutant(Mutant::kShowExpired) ? 0 : c.now_ms, check)) break;
     if (call.pauses()) return;
   }

@@ -16,6 +16,7 @@ namespace {
 
 // Null if the call is answered. A refusal sends a gateway on to the slot's present primary.
 const search::Index* index_of_cursor(CommandContext& c, std::string_view name, SlotId slot) {
+  c.origin.request.nesting.may_prepare = false;  // What happens to a cursor cannot be undone.
   const Shards& shards = c.server.shards();
   Shard* shard = shards.in_cluster() ? shards.serving(slot) : shards.of_slot(slot);
   if (shard == nullptr) {

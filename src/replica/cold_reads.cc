@@ -1,0 +1,57 @@
+// See cold_reads.h.
+#include "replica/cold_reads.h"
+
+#include "base/assert.h"
+
+namespace holdfast {
+
+ColdReads::~ColdReads() {
+  for (const Read& read : reads_) {
+    Shard* shard = shards_.find(read.shard);
+    if (shard != nullptr && read.kept_bytes > 0) shard->keyspace().parts().unpin(read.ref);
+  }
+}
+
+void ColdReads::add(Shard& shard, DbId db, const Object& cold) {
+  HF_ASSERT(cold.cold());
+  const bool is_in_parts = shard.keyspace().parts().head(cold.ref()) != nullptr;
+  add(shard, {shard.id(), cold.ref(), is_in_parts ? 0 : cold.cold_size().bytes, false, db,
+              std::string(cold.key())});
+}
+
+void ColdReads::add(Shard& shard, Read read) {
+  if (read.kept_bytes > 0) shard.keyspace().parts().pin(read.ref);
+  reads_.push_back(std::move(read));
+  go_on();
+}
+
+// The device gets only some at a time, so that the reads of other requests need not wait for all.
+void ColdReads::go_on() {
+  for (; begun_ < reads_.size() && reading_ < ColdValues::kMaxAhead; ++begun_) {
+    if (Shard* shard = shards_.find(reads_[begun_].shard)) begin(*shard, reads_[begun_]);
+  }
+}
+
+void ColdReads::begin(Shard& shard, const Read& read) {
+  const auto arrived = lifetime_.guard([this, bytes = read.kept_bytes] {
+    HF_ASSERT(reading_ > 0);
+    --reading_;
+    charge_.take(bytes);
+    go_on();
+    if (!under_way()) done_();
+  });
+  Keyspace& keyspace = shard.keyspace();
+  if (read.is_page) {
+    Part* page = keyspace.parts().find_cold_page(read.ref);
+    if (page == nullptr) return;
+    keyspace.parts().fetch_page(*page, arrived);
+  } else {
+    const KeyRef key = keyspace.key(read.key);
+    const Object* object = keyspace.find(read.db, key);
+    if (object == nullptr || !object->cold()) return;
+    shard.cold_values().fetch(read.db, key, *object, arrived);
+  }
+  ++reading_;
+}
+
+}  // namespace holdfast
