@@ -173,7 +173,7 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
   Executor& executor = server_.executor();
   executor.begin(context, route, 0);
   const bool decided = decide_group(spanning->group(), number);
-  if (decided) take_decision(*spanning, number);
+  if (decided) take_decision(*spanning, number, traced);
   const int64_t now_ns = server_.clock().mono_ns();
   const CallTimes times{request.came_ns, now_ns, now_ns};
   const CommitPoint wrote = executor.end(context, route, times);
@@ -185,16 +185,10 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
       front.tracking().forget_keys_of_caller(*this, command, context.args);
     }
     context.observe(spanning->context().observed());
-    depends_on.add(context.observed());
-  }
-  if (decided && traced) {
-    trace_reply(context, wrote, times, start, spanning->id());
-    end_command(&command);
-  } else if (decided) {
-    if (command.has(kNoMandatoryKeys)) mark_as_run(start, false);
-    finish_reply(&command, start, context.observed());
+    traced ? trace_reply(context, wrote, times, start, spanning->id())
+           : finish_reply(context, start);
   } else {
-    if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
     refuse(&command, spanning->error());
   }
   settle_pushes();
@@ -226,12 +220,14 @@ bool Session::decide_group(RequestGroup& group, const WriteTag& number) {
   return true;
 }
 
-void Session::take_decision(CrossShardRequest& spanning, const WriteTag& number) {
+void Session::take_decision(CrossShardRequest& spanning, const WriteTag& number, bool traced) {
   CommandContext& context = spanning.context();
   const uint64_t start = output.position();
   spanning.write_reply();
   if (in_multi) discard_transaction();
-  if (number.given()) remember_outcome(context, {&context.shard(), context.slot()}, number, start);
+  if (number.given())
+    gateway->remember_outcome(context, {&context.shard(), context.slot()}, number, start);
+  if (context.command.has(kNoMandatoryKeys) && !traced && of_gateway()) gateway->mark_as_run(start);
   server_.executor().count_over_shards(context);
 }
 
@@ -241,11 +237,9 @@ void Session::end_shared_request() {
   const std::unique_ptr<CrossShardRequest> spanning = std::move(request.over_shards);
   CommandContext& context = spanning->context();
   const uint64_t start = output.position();
-  take_decision(*spanning, std::exchange(request.number, {}));
+  take_decision(*spanning, std::exchange(request.number, {}), false);
   context.observe(context.shard().last_seq());
-  depends_on.add(context.observed());
-  if (context.command.has(kNoMandatoryKeys)) mark_as_run(start, false);
-  finish_reply(&context.command, start, context.observed());
+  finish_reply(context, start);
   ++front.stats().cross_shard_shared_requests;
   request.stage = NodeRequest::Stage::kAnswered;
   if (blocked()) unblock();

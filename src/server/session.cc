@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text/parse_number.h"
 #include "resp/protocol/refusals.h"
 #include "server/server.h"
 #include "server/sync/follower.h"
@@ -181,13 +182,33 @@ size_t Session::process(std::string_view input) {
 void Session::input_waits() {
   if (block_reason_ == BlockReason::kAwait) end_block({});
   const bool pops = block_reason_ == BlockReason::kKeys && key_wait_->migration == nullptr;
-  if (pops && withdraws_waits) end_block(kWithdrawn);
+  if (pops && of_gateway() && gateway->has_features) end_block(kWithdrawn);
 }
 
 // More may have come since it was asked, behind which the answer does not stand.
 void Session::read_confirmed(const Shard& shard, size_t bytes) {
   confirmed_.push_back(&shard);
   confirmed_bytes_ = confirmed_bytes_ == 0 ? bytes : std::min(confirmed_bytes_, bytes);
+}
+
+void Session::take_tag(std::span<const std::string_view> args) {
+  WriteTag& tag = request.number;
+  // A gateway expects one reply for TAG and its command together, so the command gets the refusal.
+  if (front.access().needs_auth(*this)) {
+    tag = {.user = WriteTag::kNoLogin};
+    return;
+  }
+  tag.user = user->id();
+  const auto read = [&](size_t i, uint64_t* to) {
+    return parse_number(args[i], to) == std::errc();
+  };
+  request.guards = args[0].size() != std::string_view("TAG").size();
+  const bool numbers =
+      read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
+  if (!numbers || !tag.given() || tag.first > tag.number || tag.gateway == WriteTag::kFollower) {
+    tag = {};
+    close_now("a tag that is none");
+  }
 }
 
 void Session::protocol_error() {

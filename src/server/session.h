@@ -1,4 +1,5 @@
-// Session: one client of a server: when its requests run, and when their replies may leave.
+// Session: one client of a server: when its requests run, and when their replies may leave. What is
+// special about a gateway is in its GatewayLink, and about a source in its SourceStream.
 //
 // Requests are parsed in batches, the tables are asked to be fetched into the cache for all of a
 // batch's keys, then the requests take their steps one by one (request/run.cc).
@@ -25,8 +26,7 @@
 #include "server/batch.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
-#include "server/gateways/shared_link.h"
-#include "server/refused_writes.h"
+#include "server/gateways/gateway_link.h"
 #include "server/route.h"
 #include "server/transaction.h"
 #include "store/key.h"
@@ -78,8 +78,12 @@ class Session final : public FrontClient, public CallOrigin {
   std::shared_ptr<Follower> follower;
   // Numbers the next request by the arguments of TAG or BEFORE. Wrong ones close the client.
   void take_tag(std::span<const std::string_view> args);
-  std::unique_ptr<SharedLink> shared_link;  // null: its commands may wait
-  bool withdraws_waits = false;             // GATEWAY FEATURES: further input ends a wait for keys
+  std::unique_ptr<GatewayLink> gateway;  // null: the client is none
+  // Any user may claim to be a gateway, so that must give no right that the user lacks.
+  GatewayLink& as_gateway() {
+    if (gateway == nullptr) gateway = std::make_unique<GatewayLink>(*this, server_);
+    return *gateway;
+  }
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
 
   ClientClass client_class() const override {
@@ -91,6 +95,8 @@ class Session final : public FrontClient, public CallOrigin {
   bool log_in(Call& call, std::string_view name, std::string_view password) override {
     return front.log_in(call, name, password);
   }
+  // The reply from `start` on waits until all that the call has observed is committed.
+  void finish_reply(const CommandContext& context, uint64_t start);
   void discard_transaction() override;
   void reset() override;
   void pause_ended() override {
@@ -111,7 +117,7 @@ class Session final : public FrontClient, public CallOrigin {
   // Flags of the command; of EXEC with those of all that it will run.
   uint32_t effective_flags(const Command& command) const;
   // The client is a gateway, and may carry the commands of many clients of its own.
-  bool of_gateway() const { return refused_writes_ != nullptr; }
+  bool of_gateway() const { return gateway != nullptr; }
   bool may_span_shards() const override;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
   bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
@@ -201,6 +207,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_listening(const Command* command) const {
     return listens_everywhere && command != nullptr && command->has(kWhileSubscribed);
   }
+  bool is_shared() const { return gateway != nullptr && gateway->is_shared(); }
   // session.cc
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);
@@ -218,7 +225,6 @@ class Session final : public FrontClient, public CallOrigin {
                       const Route& route);
   void read_ahead(size_t place);
   void wait_for(BlockReason reason);
-  void turn_away();
   // request/admit.cc
   Verdict admit(const Command& command, const ParsedRequest& parsed, const Route& route,
                 int64_t now_ms);
@@ -262,21 +268,12 @@ class Session final : public FrontClient, public CallOrigin {
   void run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
                        bool traced, bool rolls_back);
   bool decide_group(RequestGroup& group, const WriteTag& number);
-  void take_decision(CrossShardRequest& spanning, const WriteTag& number);
+  void take_decision(CrossShardRequest& spanning, const WriteTag& number, bool traced);
   void end_shared_request();
   // traced_commands.cc
   std::string trace_refusal(const Command& command, const Route& route);
   void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
                    uint64_t start, const AttemptId& transaction = {});
-  // tagged_writes.cc
-  bool is_first_run(CommandContext& context, const Route& route, const WriteTag& number);
-  bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
-  std::string watcher_name(const WriteTag& number) const;
-  bool take_over_wait(const WriteTag& number);
-  void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
-                        uint64_t reply_start);
-  void remember_timeout(uint64_t reply_start);
-  void mark_as_run(uint64_t reply_start, bool again);
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
@@ -288,9 +285,8 @@ class Session final : public FrontClient, public CallOrigin {
   Answered answered_;
   bool wants_late_reply_ = true;  // CLIENT REPLY, as it was for the command that blocked
 
-  std::vector<int> refused_slots_;                 // of the input that is being run
-  std::optional<int> blocked_slot_;                // see refuse_when_unblocked()
-  std::unique_ptr<RefusedWrites> refused_writes_;  // null: it is no gateway
+  std::vector<int> refused_slots_;   // of the input that is being run
+  std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
 
   std::vector<const Shard*> confirmed_;  // see read_confirmed()
   size_t confirmed_bytes_ = 0;           // of the buffer

@@ -110,7 +110,7 @@ void Session::run_again(int64_t now_ms) {
     executor.begin(context, route, 0);
     executor.run(context, &clock_ns);
     times.applied_ns = clock_ns;
-    if (wait.tag.given()) remember_outcome(context, route, wait.tag, start);
+    if (wait.tag.given()) gateway->remember_outcome(context, route, wait.tag, start);
     executor.end(context, route, times);
     rests_on.add(context.observed());
     depends_on.add(rests_on);
@@ -141,7 +141,7 @@ void Session::key_wait_ends(std::string_view error) {
     reply.error(error);
   } else {
     wait.awaited.on_timeout(reply);
-    if (wait.tag.given()) remember_timeout(start);
+    if (wait.tag.given()) gateway->remember_timeout(start);
   }
   // That there is nothing is as much of an answer as what there is.
   Keyspace& keyspace = wait.shard.keyspace();

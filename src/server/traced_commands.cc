@@ -31,22 +31,18 @@ void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, con
   std::string said;
   output.copy_from(start, &said);
   output.rewind(start);
-  if (!wants_reply()) return;
+  depends_on.add(context.observed());
+  if (!wants_reply()) return end_command(&context.command);
   TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(said)};
   call.transaction = transaction;
   call.awaited = std::exchange(request.traced_lock, {});
   call.saw = context.observed().of(call.shard);
   const auto& undone = call.shard->traces().undone();
   call.undone = !undone.empty() && undone.front().seq == wrote.seq;
-  if (context.observed().committed()) {
-    reply_trace(reply, call, server_.clock().mono_ns());
-    flush_soon();
-    check_output_limit(start);
-    return;
-  }
-  front.send_reply(*this, start,
-                   context.observed());  // nothing yet; whoever loses its commit is closed
-  if (closing()) return;
+  const bool is_committed = context.observed().committed();
+  if (is_committed) reply_trace(reply, call, server_.clock().mono_ns());
+  finish_reply(context, start);  // Even without a reply, a client that loses its commit is closed.
+  if (is_committed || closing()) return;
   call.waited = true;
   auto rests_on = std::make_shared<Dependency>();
   rests_on->add(context.observed());

@@ -40,7 +40,7 @@ bool lacks_login(CommandContext& c) {
 
 void gateway_features(CommandContext& c) {
   if (lacks_login(c)) return;
-  session_of(c).withdraws_waits = true;
+  session_of(c).as_gateway().has_features = true;
   c.reply.integer(1);
 }
 
@@ -70,13 +70,8 @@ void gateway_for(CommandContext& c) {
     return c.client.close_now("a client that is none");
   }
   if (c.client.front.access().needs_auth(c.client)) return;  // Its next command is told so.
-  std::unique_ptr<SharedLink>& link = session_of(c).shared_link;
-  if (link == nullptr) link = std::make_unique<SharedLink>();
-  if (c.is(1, "for")) {
-    link->enter(client);
-  } else {
-    link->resume(client);
-  }
+  GatewayLink& link = session_of(c).as_gateway();
+  c.is(1, "for") ? link.enter(client) : link.resume(client);
 }
 
 void gateway_listen(CommandContext& c) {

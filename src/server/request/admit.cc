@@ -58,7 +58,7 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
 [[gnu::always_inline]] inline bool Session::waits_for_move(const Command& command,
                                                            const Route& route) {
   constexpr int kMostLooks = 10;
-  const int most = !of_gateway() ? kMostLooks : refused_writes_->lately(request.came_ns) ? 0 : 1;
+  const int most = !of_gateway() ? kMostLooks : gateway->refused.lately(request.came_ns) ? 0 : 1;
   if (moves_awaited_ >= most) return false;
   const uint32_t flags = effective_flags(command);
   if (server_.router().waits_for_move(flags, command, route) ||
@@ -133,7 +133,7 @@ std::string Session::not_served(const Command& command, std::span<const std::str
   if (publishes && of_gateway() && route.shard != nullptr) flags |= kWrite;
   // In a cluster, any node takes a message once the subscribers have had time to listen there. Only
   // gateways that ask for GATEWAY FEATURES have such subscribers.
-  if (withdraws_waits && has_message_for_any_node(flags, route)) {
+  if (of_gateway() && gateway->has_features && has_message_for_any_node(flags, route)) {
     if (refuses_slot(route.slot)) return std::string(errors::kServedSince);
     if (server_.subscriber_links().awaits_links()) {
       slot_refused(route.slot);
@@ -152,13 +152,13 @@ std::string Session::not_served(const Command& command, std::span<const std::str
     // The number behind BEFORE is that of a later write, so it does not give the read's own place.
     const bool overtakes = refuses_slot(route.slot) ||
                            (of_gateway() && !request.guards &&
-                            refused_writes_->overtakes(number, route.slot, request.came_ns));
+                            gateway->refused.overtakes(number, route.slot, request.came_ns));
     if (!overtakes) return reason;
     reason = errors::kServedSince;
   } else if (!serves || reason == errors::kMoving) {
     slot_refused(route.slot);
   }
-  if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+  if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
   return reason;
 }
 
@@ -183,7 +183,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   if (!reason.empty()) return reason;
   if (lock == Lock::kOverdue) {
-    if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
     return std::string(kKeyLocked);
   }
   if (settings.db != 0 && may_write(flags)) {

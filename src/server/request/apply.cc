@@ -137,11 +137,11 @@ void Session::start_over(const CommandContext& context) {
                                                            bool traced) {
   const bool failed = reply.error_count() != start.errors;
   if (failed && is_refusal(context, start)) {
-    if (of_gateway()) refused_writes_->note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
   } else {
-    if (number.given()) remember_outcome(context, route, number, start.position);
-    if (failed && context.command.has(kNoMandatoryKeys) && !traced) {
-      mark_as_run(start.position, false);
+    if (number.given()) gateway->remember_outcome(context, route, number, start.position);
+    if (failed && context.command.has(kNoMandatoryKeys) && !traced && of_gateway()) {
+      gateway->mark_as_run(start.position);
     }
   }
   if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
@@ -157,7 +157,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   auto slots = std::move(request.slots);
   request.stage = NodeRequest::Stage::kNew;
   const bool watches = names_watcher(command, number);
-  if (watches) transaction().watcher = watcher_name(number);
+  if (watches) transaction().watcher = gateway->watcher_name(number);
   if (goes_into_queue(command, number)) {
     request.number = number;  // it is EXEC's
     transaction().queue(command, args, route, multi_refused);
@@ -174,7 +174,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     executor.run(context, clock_ns);
     return finish_reply(&command, start, context.observed());
   }
-  if (number.given() && !is_first_run(context, route, number)) return;
+  if (number.given() && !gateway->is_first_run(context, route, number)) return;
   if (route.spans) {
     request.nesting = {};
     run_over_shards(context, route, number, parsed.traced,
@@ -196,13 +196,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   } else {
     record_outcome(context, route, number, mark, parsed.traced);
     const CommitPoint wrote = executor.end(context, route, times);
-    depends_on.add(context.observed());
-    if (parsed.traced) {
-      trace_reply(context, wrote, times, start);
-      end_command(&command);
-    } else {
-      finish_reply(&command, start, context.observed());
-    }
+    parsed.traced ? trace_reply(context, wrote, times, start) : finish_reply(context, start);
   }
   settle_pushes();
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
@@ -232,7 +226,11 @@ void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
 }
 
-// The reply from `start` on waits until all that it shows is committed, or is dropped.
+void Session::finish_reply(const CommandContext& context, uint64_t start) {
+  depends_on.add(context.observed());
+  finish_reply(&context.command, start, context.observed());
+}
+
 void Session::finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on) {
   if (wants_reply(ran)) {
     front.send_reply(*this, start, rests_on);

@@ -38,6 +38,10 @@ struct NodeRequest {
   ~NodeRequest();
   // Forgets all but the number and the slots, which a prefix may have set for the next request.
   void end();
+  void drop_prefixes() {
+    number = {};
+    slots = nullptr;
+  }
 
   WriteTag number;      // TAG
   bool guards = false;  // The number came by BEFORE, and names a write that must not have run.

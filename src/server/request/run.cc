@@ -126,8 +126,7 @@ BlockReason Session::take_steps(const ParsedRequest& parsed, size_t place, size_
   if (is_admitted) {
     apply(*command, parsed, route, now_ms, clock_ns);
   } else if (Front::called(*this, parsed.command, args) != nullptr) {  // That refuses the unknown.
-    request.number = {};
-    request.slots = nullptr;
+    request.drop_prefixes();
     request.traced_lock = {};
     refuse(command, verdict.refusal);
   }
@@ -149,8 +148,7 @@ BlockReason Session::prepare(const Command& command, std::span<const std::string
   if (route.spans) return needs.cold.empty() ? BlockReason::kNone : BlockReason::kRoom;
   if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
   // The request is about to be turned away, and would give up its place in the line.
-  if (shared_link != nullptr && needs.cold_bytes > Preparation::kFewBytes)
-    return BlockReason::kRoom;
+  if (is_shared() && needs.cold_bytes > Preparation::kFewBytes) return BlockReason::kRoom;
   const Preparation::State state = preparation().step(needs, has_room);
   if (source != nullptr) source->awaits_copies = needs.awaits_copies;
   if (state == Preparation::State::kReady) return BlockReason::kNone;
@@ -225,20 +223,17 @@ Preparation& Session::preparation() {
     take_tag(args_of(parsed));
     return true;
   }
-  // Older gateways do not name their connections. Any user may claim to be a gateway, so that must
-  // give no right that the user lacks.
-  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
-    refused_writes_ = std::make_unique<RefusedWrites>();
-  }
+  // Older gateways do not name their connections.
+  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) as_gateway();
   const Route route = route_of(parsed);
   // Like requests of a pipeline share an entry, and so do all that a source has sent together.
   if (source != nullptr ? *used == 0 : !parsed.same_command) ++server_.batch().run;
   // A transaction is turned away at its EXEC, or the rest of it would run outside of it.
-  const bool may_leave = shared_link != nullptr && !is_queued(*this, parsed.command);
+  const bool may_leave = is_shared() && !is_queued(*this, parsed.command);
   BlockReason wait = BlockReason::kNone;
-  if (may_leave && (shared_link->turns_away() || route.spans) &&
+  if (may_leave && (gateway->turns_away() || route.spans) &&
       !is_prefix(parsed.command, args_of(parsed))) {
-    turn_away();
+    gateway->turn_away();
   } else if (server_.admission().turn_is_over(id(), *clock_ns - arrival.mono_ns) &&
              server_.scripting().running == nullptr && source == nullptr) {
     wait = BlockReason::kTurn;
@@ -254,7 +249,9 @@ Preparation& Session::preparation() {
       wait_for(wait);
       return false;
     }
-    turn_away();
+    if (blocked()) end_waiting();
+    update_reading();
+    gateway->turn_away();
   }
   *used = parsed.end;
   if (request.has_waited || request.preparation || request.progress) request.end();
@@ -324,19 +321,6 @@ void Session::wait_for(BlockReason reason) {
     server_.admission().enter(id(), request.came_ns, static_cast<Admission::Wait>(wait - kAdmitted),
                               reason == BlockReason::kLog ? full_log_ : nullptr);
   }
-}
-
-// The command has not run, and does not count as refused.
-void Session::turn_away() {
-  if (blocked()) end_waiting();
-  update_reading();
-  if (in_multi) discard_transaction();
-  request.number = {};
-  request.slots = nullptr;
-  request.end();
-  reply.error(kSendApart);
-  flush_soon();
-  if (!shared_link->turn_away()) close_now("it resumes none of its clients");
 }
 
 // Reading stays switched off while the requests run, because the session may well be blocked again.

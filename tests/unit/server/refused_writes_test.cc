@@ -1,5 +1,5 @@
 // RefusedWrites: which writes of a gateway's client would overtake one that was refused.
-#include "server/refused_writes.h"
+#include "server/gateways/refused_writes.h"
 
 #include <doctest/doctest.h>
 

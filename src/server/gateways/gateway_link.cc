@@ -1,14 +1,14 @@
-// Session: writes that a gateway numbered (TAG): each is carried out once, however often it comes,
-// and answered as it was the first time. What is remembered, and for how long: store/outcomes.h.
+// See gateway_link.h.
 //
 // Whatever a numbered write does is remembered, nothing and errors included: was it carried out a
 // second time because it had changed nothing, it could come after later ones of the same client.
 //
 // Any user may send TAG, because a gateway logs in as its clients do. So a number proves nothing,
 // and counts only for the user that has sent it. This file has that rule and its exceptions.
+#include "server/gateways/gateway_link.h"
+
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "resp/protocol/refusals.h"
 #include "server/server.h"
@@ -91,118 +91,104 @@ bool may_have_run(Shard* shard, const WriteTag& write) {
 
 }  // namespace
 
-// The reply from `reply_start` on is of a command that has run, so a gateway must pass it on (G5).
-// `again`: it is a stored reply.
-void Session::mark_as_run(uint64_t reply_start, bool again) {
-  if (!of_gateway() || mutant(Mutant::kRetryByText)) return;
+void GatewayLink::mark_as_run(uint64_t reply_start, bool is_stored) {
+  if (mutant(Mutant::kRetryByText)) return;
   std::string said;
-  output.copy_from(reply_start, &said);
+  session_.output.copy_from(reply_start, &said);
   if (!said.starts_with('-')) return;
   // A gateway overlooks a second "-", with which a script's own text may begin.
   const std::string_view error = std::string_view(said).substr(said.starts_with("--") ? 2 : 1);
   if (error.starts_with(errors::kUndone)) return;
-  if (!addresses_gateway(error) && !(again && refused_this_time(error))) return;
-  output.rewind(reply_start);
-  output.append(said.insert(1, kRan));
-}
-
-void Session::take_tag(std::span<const std::string_view> args) {
-  WriteTag& tag = request.number;
-  // A gateway expects one reply for TAG and its command together, so the command gets the refusal.
-  if (front.access().needs_auth(*this)) {
-    tag = {.user = WriteTag::kNoLogin};
-    return;
-  }
-  tag.user = user->id();
-  const auto read = [&](size_t i, uint64_t* to) {
-    return parse_number(args[i], to) == std::errc();
-  };
-  request.guards = args[0].size() != std::string_view("TAG").size();
-  const bool numbers =
-      read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
-  if (!numbers || !tag.given() || tag.first > tag.number || tag.gateway == WriteTag::kFollower) {
-    tag = {};
-    close_now("a tag that is none");
-  }
+  if (!addresses_gateway(error) && !(is_stored && refused_this_time(error))) return;
+  session_.output.rewind(reply_start);
+  session_.output.append(said.insert(1, kRan));
 }
 
 // Nodes compare these names, so the user is left out while some of them may be older.
-std::string Session::watcher_name(const WriteTag& number) const {
+std::string GatewayLink::watcher_name(const WriteTag& number) const {
   std::string name = hex16(number.gateway) + ":" + std::to_string(number.session);
   if (server_.shards().any(stores_users)) name += ":" + hex16(number.user);
   return name;
 }
 
-// False: the numbered command has run already or waits on another connection, and is dealt with.
-bool Session::is_first_run(CommandContext& context, const Route& route, const WriteTag& number) {
+bool GatewayLink::is_first_run(CommandContext& context, const Route& route,
+                               const WriteTag& number) {
   const bool looks_up =
-      request.over_shards == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
+      session_.request.over_shards == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
   if (looks_up && answer_again(context, route, number)) return false;
-  return !context.command.has(kBlocking) || take_over_wait(number);
+  Session* const waiting =
+      context.command.has(kBlocking) ? server_.blocked_keys().numbered(number) : nullptr;
+  if (waiting == nullptr || waiting == &session_) return true;
+  // The gateway has given up the connection of the older number, or of the copy that came first.
+  const bool late = waiting->key_wait()->tag.number > number.number;
+  (late ? session_ : *waiting).close_now("its gateway asked again elsewhere");
+  return !late;
 }
 
 // True: the command is answered without running, because its numbered write has run already.
-bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {
+bool GatewayLink::answer_again(CommandContext& context, const Route& route,
+                               const WriteTag& number) {
   // A transaction's number comes before MULTI, and is EXEC's.
   if (context.command.full_name == "multi") return false;
-  if (request.guards) {
+  if (session_.request.guards) {
     if (!may_have_run(route.shard, number)) return false;
-    if (in_multi) discard_transaction();
-    refuse(nullptr, kReadLost);
+    if (session_.in_multi) session_.discard_transaction();
+    session_.refuse(nullptr, kReadLost);
     return true;
   }
   if (route.shard == nullptr) return false;
   const Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
-  if (in_multi) discard_transaction();
-  const uint64_t start = output.position();
+  if (session_.in_multi) session_.discard_transaction();
+  const uint64_t start = session_.output.position();
   if (outcome.found == Outcomes::Found::kReply) {
-    output.append(outcome.reply);
+    session_.output.append(outcome.reply);
     mark_as_run(start, true);
   } else {
-    reply.error(kForgotten);
+    session_.reply.error(kForgotten);
   }
   // Its entry may not be committed yet.
   context.observe(*route.shard, outcome.seq);
-  depends_on.add(context.observed());
-  finish_reply(&context.command, start, context.observed());
+  session_.finish_reply(context, start);
   return true;
 }
 
-// If a copy of it waits already, the gateway has given up the connection of one of the two: that of
-// the older number, or of the copy that was there first. False: it is this one.
-bool Session::take_over_wait(const WriteTag& number) {
-  Session* const waiting = server_.blocked_keys().numbered(number);
-  if (waiting == nullptr || waiting == this) return true;
-  const bool late = waiting->key_wait()->tag.number > number.number;
-  (late ? *this : *waiting).close_now("its gateway asked again elsewhere");
-  return !late;
-}
-
-void Session::remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
-                               uint64_t reply_start) {
-  if (in_multi) {  // It was MULTI, and the number is that of EXEC.
-    request.number = number;
-  } else if (request.guards) {
+void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
+                                   const WriteTag& number, uint64_t reply_start) {
+  if (session_.in_multi) {  // It was MULTI, and the number is that of EXEC.
+    session_.request.number = number;
+  } else if (session_.request.guards) {
     return;
-  } else if (key_wait_ != nullptr && context.waits()) {
-    server_.blocked_keys().set_number(*this, *key_wait_, number);
+  } else if (session_.key_wait() != nullptr && context.waits()) {
+    server_.blocked_keys().set_number(session_, *session_.key_wait(), number);
   } else if (route.shard != nullptr) {
     WriteTag stored = number;
     if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
-    remember(*route.shard, stored, output, reply_start, context.operands());
+    remember(*route.shard, stored, session_.output, reply_start, context.operands());
   }
 }
 
 // A wait came to nothing: that too is said once. Within the entry that another command has begun,
 // if it was that which ended the wait, or as one of its own.
-void Session::remember_timeout(uint64_t reply_start) {
-  const KeyWait& wait = *key_wait_;
+void GatewayLink::remember_timeout(uint64_t reply_start) {
+  const KeyWait& wait = *session_.key_wait();
   const bool own = !wait.shard.has_emitted();
   if (own) wait.shard.begin_command(server_.clock().wall_ms());
   std::string value;  // The command that has ended the wait may be using the executor's.
-  remember(wait.shard, wait.tag, output, reply_start, value);
+  remember(wait.shard, wait.tag, session_.output, reply_start, value);
   if (own) wait.shard.end_own_command(wait.command.spec.name);
+}
+
+void GatewayLink::turn_away() {
+  constexpr size_t kMostClients = 1 << 20;  // No gateway has more.
+  if (session_.in_multi) session_.discard_transaction();
+  session_.request.drop_prefixes();
+  session_.request.end();
+  session_.reply.error(kSendApart);
+  session_.flush_soon();
+  turns_away_ = client_ != 0;
+  if (turns_away_) away_.insert(client_);
+  if (away_.size() > kMostClients) session_.close_now("it resumes none of its clients");
 }
 
 }  // namespace holdfast
