@@ -9,6 +9,7 @@
 #include "base/text/quoted.h"
 #include "gateway/gateway.h"
 #include "resp/acl/hidden_password.h"
+#include "resp/largest_clients.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/memory_report.h"
@@ -306,6 +307,11 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
+    if (options_.mode == Mode::kGateway && hooks_.memory_used) {
+      const auto large =
+          largest_clients({&clients()}, options_.memory_limit, hooks_.memory_used(), false);
+      if (large) totals.problems.push_back(*large);
+    }
     if (has_own_password && nodes_.are_holdfast() &&
         options_.resp_password != options_.gateway_password &&
         !front_.access().shared().users.contains("default")) {

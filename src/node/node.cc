@@ -274,7 +274,7 @@ Status Node::make_server() {
     hooks.volumes = &devices->volumes();
   }
   if (Gateway* gateway = system_.gateway) {
-    hooks.gateway_buffers = [gateway] { return gateway->clients().memory().own_bytes(); };
+    hooks.gateway_clients = &gateway->clients();
     hooks.while_busy = [this, gateway] {
       gateway->serve_while_busy(std::bind_front(&ScriptRun::answer, server_->scripting().running));
     };

@@ -49,6 +49,9 @@ void ClientConn::count_memory() {
     now.apart = now.all - now.shared;
   } else if (is_flood(now.all)) {
     now.flood = now.all - now.shared;
+  } else if (output.allocated_bytes() >= ClientMemory::kBehindBytes && !closing_ &&
+             client_class() == ClientClass::kNormal) {
+    now.unread = output.allocated_bytes();
   }
   clients_.memory().count(&counted_, now);
 }

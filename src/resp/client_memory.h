@@ -24,6 +24,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -32,6 +33,7 @@
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "options/options.h"
+#include "resp/unread_replies.h"
 
 namespace holdfast {
 
@@ -45,6 +47,7 @@ class ClientMemory {
     uint64_t shared = 0;  // of those: large values and messages, which others may hold too
     uint64_t flood = 0;   // if the client is flooded: all that is not shared
     uint64_t apart = 0;   // the same, if its class has its own limit
+    uint64_t unread = 0;  // its replies, if it is behind with them
   };
   class Client {
    public:
@@ -84,6 +87,7 @@ class ClientMemory {
     sum_.flood += now.flood - counted->flood;
     sum_.apart += now.apart - counted->apart;
     largest_ = std::max(largest_, now.all - now.shared - now.flood - now.apart);
+    if (now.unread != counted->unread) unread_->change(counted->unread, now.unread);
     *counted = now;
   }
   void count_all();
@@ -96,6 +100,19 @@ class ClientMemory {
   // Whether the replies of a client that does not read may pile up further. `sends_on`: it cannot
   // begin to read before the server has taken more of its requests.
   bool may_grow(uint64_t client, bool sends_on, int64_t now_ms);
+
+  // A node and its gateway count their unread replies together. REQUIRES: there is no client yet.
+  void share_replies_with(const ClientMemory& other) { unread_ = other.unread_; }
+  const UnreadReplies& unread() const { return *unread_; }
+  // Replies may share their bytes with the data, so the whole process has to be over its share too.
+  bool lacks_room_for_replies() const {
+    return unread_->is_full() && !strict() && used_ && used_() > options_.memory_limit + limit();
+  }
+  // To be called once a turn. `awaited`: a request waits for that room.
+  void look_at_replies(bool awaited) {
+    const bool held_up = awaited && lacks_room_for_replies();
+    unread_->look(limit(), held_up, held_up ? reactor_.clock().mono_ns() / kNsPerMs : 0);
+  }
 
   // A flooded subscriber was sent more.
   void subscriber_lags() { slows_publishers_ = slows_publishers_ || floods(2); }
@@ -135,6 +152,7 @@ class ClientMemory {
   std::function<uint64_t()> used_;
   std::map<uint64_t, Client*> clients_;
   Amount sum_;
+  std::shared_ptr<UnreadReplies> unread_ = std::make_shared<UnreadReplies>();
   uint64_t largest_ = 0;  // since count_all()
   uint64_t sender_ = 0;   // whose turn it is to send its whole pipeline
   int64_t sent_ms_ = 0;   // when it last used that turn

@@ -96,6 +96,7 @@ class Clients {
   ClientConn* find(uint64_t id) const;  // null: it is gone
 
   ClientMemory& memory() { return memory_; }
+  const ClientMemory& memory() const { return memory_; }
   Intake& intake() { return intake_; }
   const Options& options() const { return options_; }
   const CommandTable& commands() const { return owner_.commands; }

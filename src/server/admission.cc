@@ -51,6 +51,7 @@ void Admission::enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard
 bool Admission::is_open(const Line& line) const {
   if (line.wait == Wait::kTurn) return true;
   if (line.wait == Wait::kRoom) return !memory_.makes_room();
+  if (line.wait == Wait::kReaders) return !clients_.lacks_room_for_replies();
   if (line.wait == Wait::kLog && !line.shard->serves()) return true;
   return !memory_.holds_up_writes() &&
          (line.wait == Wait::kMemory || !(is_paused(*line.shard) || is_full(*line.shard)));
@@ -92,6 +93,7 @@ void Admission::admit_while_busy() {
 void Admission::turn_end() {
   spent_ns_ = 0;
   look();
+  clients_.look_at_replies(is_awaited(Wait::kReaders));
   const auto opens = [this](const Line& line) { return is_open(line); };
   if (std::ranges::any_of(lines_, opens)) reactor_.post([] {});
 }

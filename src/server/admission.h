@@ -33,7 +33,8 @@ inline constexpr uint32_t kNeedsRoom = kDenyOom | kFillsDevice;
 class Admission {
  public:
   // kLog: of one shard. kMemory: for writes. kRoom: for values that are to be read.
-  enum class Wait : uint8_t { kTurn, kLog, kMemory, kRoom };
+  // kReaders: for a large reply (resp/unread_replies.h).
+  enum class Wait : uint8_t { kTurn, kLog, kMemory, kRoom, kReaders };
   struct Host {
     // Runs the client's requests now, if it still waits for that.
     std::function<void(uint64_t client, Wait wait)> run;
@@ -43,10 +44,11 @@ class Admission {
 
   // All references outlive the object.
   Admission(Reactor& reactor, const Options& options, Shards& shards, const MemoryLimit& memory,
-            ServerStats& stats, Host host)
+            ClientMemory& clients, ServerStats& stats, Host host)
       : reactor_(reactor),
         shards_(shards),
         memory_(memory),
+        clients_(clients),
         stats_(stats),
         host_(std::move(host)),
         backlog_bytes_(std::min<uint64_t>(32 << 20, options.engine_wal_bytes / 8)) {}
@@ -66,6 +68,14 @@ class Admission {
   // Whether a command that may add data has to wait.
   bool lacks_memory(uint64_t client) const {
     return memory_.holds_up_writes() || (is_awaited(Wait::kMemory) && client != admitted_);
+  }
+  bool is_awaited(Wait wait) const { return awaited_[static_cast<size_t>(wait)]; }
+  // Whether a large reply has to wait, and a quicker test of whether it may have to.
+  bool lacks_readers(uint64_t client) const {
+    return (is_awaited(Wait::kReaders) && client != admitted_) || clients_.lacks_room_for_replies();
+  }
+  bool may_lack_readers() const {
+    return is_awaited(Wait::kReaders) || clients_.unread().is_full();
   }
   // Why a command with these flags is refused for lack of room; empty if it is not. All ways to run
   // a command ask here. A caller that must not be stopped leaves out the flags of kNeedsRoom.
@@ -96,7 +106,6 @@ class Admission {
     std::set<std::pair<int64_t, uint64_t>> clients = {};  // by the age of their requests
   };
 
-  bool is_awaited(Wait wait) const { return awaited_[static_cast<size_t>(wait)]; }
   Shard* find_full_log(uint64_t client, const Route& route, bool grows) const;
   bool is_paused(const Shard& shard) const;
   bool is_full(const Shard& shard) const;
@@ -107,6 +116,7 @@ class Admission {
   Reactor& reactor_;
   Shards& shards_;
   const MemoryLimit& memory_;
+  ClientMemory& clients_;
   ServerStats& stats_;
   const Host host_;
   const uint64_t backlog_bytes_;
@@ -115,7 +125,7 @@ class Admission {
   uint64_t share_bytes_ = backlog_bytes_ / 2;
   bool has_full_ = false;  // Some shard is paused or full, or has a line.
   bool was_paused_ = false;
-  std::array<bool, 4> awaited_ = {};  // There is a line for that Wait, other than kLog.
+  std::array<bool, 5> awaited_ = {};  // There is a line for that Wait, other than kLog.
   uint64_t admitted_ = 0;             // the client that is being run
   int64_t spent_ns_ = 0;
 };

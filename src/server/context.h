@@ -102,8 +102,6 @@ class CommandContext : public Call {
   void bind_all(Shard& shard);
   // False inside of a transaction or a script: a command that would wait answers at once then.
   bool may_block() const { return outer_ == nullptr; }
-  // Whether the command may run again in a later turn: see repeat().
-  bool may_pause() const { return may_block() && !from_source(); }
   // A followed server has carried it out (redis_source.h): it is to be done whatever the limits are
   // here, and nothing has expired before that server says so, however late it comes.
   bool from_source() const { return origin.source != nullptr; }
@@ -116,15 +114,15 @@ class CommandContext : public Call {
   void block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
                 const AwaitedKeys& awaited, std::span<const std::string_view> args_then = {});
   // The command has more to do than others should wait for. What it has replied is dropped, and it
-  // runs again from the beginning, with `request.progress`. REQUIRES: may_pause().
+  // runs again from the beginning, with `request.progress`. REQUIRES: may_block().
   void repeat(std::unique_ptr<CallProgress> progress, int64_t after_ms) {
     waits_ = true;
     origin.request.progress = std::move(progress);
     origin.repeat_call(after_ms);
   }
-  // The request is undone and starts over: as one over shards, or when it has been prepared for
-  // what it has met.
-  enum class Restart : uint8_t { kNone, kOverShards, kPrepared };
+  // The request is undone and starts over: as one over shards, when it has been prepared for
+  // what it has met, or when there is room for its reply.
+  enum class Restart : uint8_t { kNone, kOverShards, kPrepared, kWithRoom };
   void start_over(Restart how) {
     waits_ = true;
     restart_ = how;

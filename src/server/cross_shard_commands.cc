@@ -8,6 +8,7 @@
 #include "server/commands/scripting.h"
 #include "server/cross_shard/cross_shard.h"
 #include "server/cross_shard/cross_shard_request.h"
+#include "server/gateways/gateway_link.h"
 #include "server/script_run.h"
 #include "server/server.h"
 

@@ -11,6 +11,7 @@
 #include "replica/replica.h"
 #include "resp/audit.h"
 #include "resp/protocol/refusals.h"
+#include "server/admission.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/request/preparation.h"
 #include "server/sync/redis_source.h"
@@ -117,6 +118,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
     if (bounds) output.unbound();
     answer_thrown(context, start);
   }
+  if (output.position() > context.origin.request.small_reply_end) take_back(context);
   FrontClient& client = context.client;
   if (command.audited && context.reply.error_count() != errors_before) {
     audit_failure(client, context.args, context.reply.last_error_code());
@@ -134,6 +136,20 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   if (front_.monitored() && shown && !runs_again && !context.starts_over()) {
     context.show_to_monitors();
   }
+}
+
+// The size of a reply shows only when it has been made. EXEC is taken back by one of its commands.
+void Executor::take_back(CommandContext& context) {
+  const Command& command = context.command;
+  NodeRequest& request = context.origin.request;
+  if (context.waits() || context.in_script() || command.has(kRunsQueue)) return;
+  request.small_reply_end = UINT64_MAX;
+  if (!admission_.lacks_readers(context.client.id())) return;
+  const bool reads_keys = command.has(kReadonly) && !command.on_device() &&
+                          (command.spec.keys[0].has_keys() || command.on_all_keys());
+  const bool nests = context.outer() != nullptr || command.has(kNoMandatoryKeys);
+  request.has_large_reply = nests ? request.nesting.may_prepare && rollback_.insist() : reads_keys;
+  if (request.has_large_reply) context.start_over(CommandContext::Restart::kWithRoom);
 }
 
 void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {

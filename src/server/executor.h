@@ -30,6 +30,7 @@
 
 namespace holdfast {
 
+class Admission;
 class RedisSource;
 
 // Of one command, by Clock::mono_ns().
@@ -43,7 +44,7 @@ class Executor {
  public:
   // All references outlive the executor.
   Executor(Clock& clock, Random& random, const Options& options, Shards& shards, Router& router,
-           Front& front, const ServerHooks& hooks, RedisSource& source)
+           Front& front, const ServerHooks& hooks, RedisSource& source, const Admission& admission)
       : clock_(clock),
         random_(random),
         options_(options),
@@ -51,7 +52,8 @@ class Executor {
         router_(router),
         front_(front),
         hooks_(hooks),
-        source_(source) {}
+        source_(source),
+        admission_(admission) {}
 
   // A call is begin(), then run() or run_undoable(), then end(). Calls with the same `run`, other
   // than 0, may share an entry (Shard::begin_command).
@@ -107,6 +109,7 @@ class Executor {
  private:
   uint64_t usable_memory() const;
   void prepare_or_run(CommandContext& nested, int64_t* clock_ns);
+  [[gnu::cold]] void take_back(CommandContext& context);
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, const ReplyWriter::Mark& start, int64_t took_ns);
   void count_failure(CommandContext& context, const ReplyWriter::Mark& start);
@@ -122,6 +125,7 @@ class Executor {
   ServerStats& stats_ = front_.stats();
   const ServerHooks& hooks_;
   RedisSource& source_;
+  const Admission& admission_;
   const Allowance::Spare spare_ = [this] { return spare_memory(); };
   Rollback rollback_{front_.pubsub(), front_.relay()};
   CommandLogs logs_;

@@ -48,6 +48,9 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
   front_.clients().memory().measure_with(hooks_.memory_used);
+  if (hooks_.gateway_clients != nullptr) {
+    front_.clients().memory().share_replies_with(hooks_.gateway_clients->memory());
+  }
   prepare_for_followers(net);
   migrations_ = std::make_unique<Migrations>(MigrationHost{
       reactor_, net, watched_keys_, [this](uint64_t waiting) {

@@ -218,9 +218,11 @@ class Server {
   Front front_;
   AclUser source_user_{"source", front_.access().acl().commands(), true};  // who may do everything
   std::unique_ptr<RedisSource> source_;
-  Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
+  Executor executor_{clock(), random_, options_, shards_,   router_,
+                     front_,  hooks_,  *source_, admission_};
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
-  Admission admission_{reactor_, options_, shards_, memory_, stats(), admission_host()};
+  Admission admission_{reactor_, options_,        shards_, memory_, front_.clients().memory(),
+                       stats(),  admission_host()};
   Scripting scripting_{
       {reactor_.clock(), options_, hooks_.memory_for_one(), executor_.spare(), hooks_.memory_used}};
   const int64_t start_wall_ms_;

@@ -42,6 +42,7 @@ struct Belonging {
   bool waits = false;      // It has a single server's data, with which its group may never begin.
 };
 
+class Clients;
 class ClusterAdmin;
 class SetAside;
 class SharedKeeper;
@@ -62,10 +63,10 @@ struct ServerHooks {
   std::function<std::string()> allocator_stats;    // MEMORY MALLOC-STATS
   std::function<AllocatorUsage()> allocator_usage;
   std::function<slabs::Usage()> slab_usage;
-  std::function<uint64_t()> malloc_padding;   // as of the last call of memory_used
-  std::function<uint64_t()> gateway_buffers;  // of the clients of a gateway in this process
-  std::function<void()> while_busy;           // looks after those clients from within a script
-  std::function<void()> purge_memory;         // MEMORY PURGE
+  std::function<uint64_t()> malloc_padding;  // as of the last call of memory_used
+  const Clients* gateway_clients = nullptr;  // of a gateway in this process
+  std::function<void()> while_busy;          // looks after those clients from within a script
+  std::function<void()> purge_memory;        // MEMORY PURGE
   std::function<void(uint64_t most_resident)> trim_memory;
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;

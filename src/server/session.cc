@@ -7,7 +7,6 @@
 
 #include "base/log.h"
 #include "base/text/parse_number.h"
-#include "resp/protocol/refusals.h"
 #include "server/server.h"
 #include "server/sync/follower.h"
 
@@ -177,12 +176,6 @@ size_t Session::process(std::string_view input) {
   confirmed_bytes_ -= std::min(confirmed_bytes_, used);
   if (confirmed_bytes_ == 0) confirmed_.clear();
   return used;
-}
-
-void Session::input_waits() {
-  if (block_reason_ == BlockReason::kAwait) end_block({});
-  const bool pops = block_reason_ == BlockReason::kKeys && key_wait_->migration == nullptr;
-  if (pops && of_gateway() && gateway->has_features) end_block(kWithdrawn);
 }
 
 // More may have come since it was asked, behind which the answer does not stand.

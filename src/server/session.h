@@ -26,7 +26,6 @@
 #include "server/batch.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
-#include "server/gateways/gateway_link.h"
 #include "server/route.h"
 #include "server/transaction.h"
 #include "store/key.h"
@@ -35,38 +34,33 @@
 namespace holdfast {
 
 class Follower;
+class GatewayLink;
 class RequestGroup;
 class Server;
 
-// kSave: a checkpoint or the end of the server. kData: its Preparation.
-// kLease: a primary that is not sure to be one.
-// kLog: the log, which is too far behind for more. kMemory: memory to be freed. kRoom: the same,
-// for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
-// of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
-// who leads. kDevice: records of a WAL device. kAwait: see awaiters.h. kRepeat: the next turn of a
-// long command. kLock: keys that a cross-shard transaction has locked. kShards: the other shards of
-// its own. kTurn: the next turn, because this one has been long enough.
 enum class BlockReason : uint8_t {
   kNone,
-  kWait,
-  kPause,
-  kLease,
-  kSleep,
-  kSave,
-  kData,
+  // The request stays in the buffer, and waits for:
+  kPause,  // the end of CLIENT PAUSE
+  kLease,  // the primary to be sure that it is one
+  kMove,   // the new owner of its slot
+  kLock,   // keys that a transaction over shards has locked
+  kTurn,   // this and the next four: see Admission::Wait
   kLog,
   kMemory,
   kRoom,
-  kKeys,
-  kMap,
-  kTrace,
-  kMove,
-  kDevice,
-  kAwait,
-  kRepeat,
-  kLock,
-  kShards,
-  kTurn
+  kReaders,
+  kData,    // its Preparation
+  kRepeat,  // its next slice of time
+  kShards,  // its other shards
+  // The command has run, and its reply waits for:
+  kSleep,  // something that no client can cut short
+  kSave,   // a checkpoint, or the end of the server
+  // CLIENT UNBLOCK can end the wait for:
+  kKeys,   // keys that have what it wants
+  kWait,   // copies, or the records of a device
+  kMap,    // a newer map of the cluster
+  kAwait,  // see awaiters.h
 };
 
 class Session final : public FrontClient, public CallOrigin {
@@ -78,12 +72,7 @@ class Session final : public FrontClient, public CallOrigin {
   std::shared_ptr<Follower> follower;
   // Numbers the next request by the arguments of TAG or BEFORE. Wrong ones close the client.
   void take_tag(std::span<const std::string_view> args);
-  std::unique_ptr<GatewayLink> gateway;  // null: the client is none
-  // Any user may claim to be a gateway, so that must give no right that the user lacks.
-  GatewayLink& as_gateway() {
-    if (gateway == nullptr) gateway = std::make_unique<GatewayLink>(*this, server_);
-    return *gateway;
-  }
+  std::shared_ptr<GatewayLink> gateway;  // null: the client is none
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
 
   ClientClass client_class() const override {
@@ -127,11 +116,7 @@ class Session final : public FrontClient, public CallOrigin {
   BlockReason block_reason() const { return block_reason_; }
   bool has_block_timeout() const { return block_timer_ != 0; }
   // As the client asked for: WAIT, BLPOP, ... It can be unblocked by another.
-  bool waits_by_command() const {
-    return block_reason_ == BlockReason::kWait || block_reason_ == BlockReason::kKeys ||
-           block_reason_ == BlockReason::kMap || block_reason_ == BlockReason::kDevice ||
-           block_reason_ == BlockReason::kAwait;
-  }
+  bool waits_by_command() const { return block_reason_ >= BlockReason::kKeys; }
   // As INFO counts it.
   bool shown_as_blocked() const {
     return waits_by_command() || block_reason_ == BlockReason::kPause;
@@ -207,7 +192,6 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_listening(const Command* command) const {
     return listens_everywhere && command != nullptr && command->has(kWhileSubscribed);
   }
-  bool is_shared() const { return gateway != nullptr && gateway->is_shared(); }
   // session.cc
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);

@@ -2,6 +2,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "resp/protocol/refusals.h"
+#include "server/gateways/gateway_link.h"
 #include "server/server.h"
 #include "server/session.h"
 
@@ -163,6 +165,12 @@ std::function<void()> Session::waker() { return server_.waker_of(*this); }
 void Session::repeat_call(int64_t after_ms) {
   if (after_ms > 0) return block(BlockReason::kRepeat, after_ms);
   wait_until(BlockReason::kRepeat, [](ReplyWriter&) { return true; });
+}
+
+void Session::input_waits() {
+  if (block_reason_ == BlockReason::kAwait) end_block({});
+  const bool pops = block_reason_ == BlockReason::kKeys && key_wait_->migration == nullptr;
+  if (pops && of_gateway() && gateway->has_features) end_block(kWithdrawn);
 }
 
 void Session::forget_key_wait() {

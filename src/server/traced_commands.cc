@@ -46,7 +46,7 @@ void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, con
   call.waited = true;
   auto rests_on = std::make_shared<Dependency>();
   rests_on->add(context.observed());
-  wait_until(BlockReason::kTrace, [this, rests_on, call = std::move(call)](ReplyWriter& to) {
+  wait_until(BlockReason::kSleep, [this, rests_on, call = std::move(call)](ReplyWriter& to) {
     if (!rests_on->committed()) return false;
     reply_trace(to, call, server_.clock().mono_ns());
     return true;

@@ -8,9 +8,12 @@ import resource
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from fixtures.backups import holdfast
 from fixtures.file_systems import small_file_system
-from fixtures.harness import Client, Server, check, check_equal, info, main, run, wait_for
+from fixtures.harness import (Client, Server, check, check_equal, free_ports, info, main, run,
+                              wait_for)
 
 MB = 1 << 20
 NOISE = random.Random(1).randbytes(6 * MB)
@@ -179,6 +182,59 @@ def test_a_client_that_reads_slower_than_it_asks_is_served():
                 c.send_raw(Client.encode("GET", "k") * reads)
                 check(all(c.read() == value for _ in range(reads)), "replies")
             check_peak(door, 32)
+
+
+LARGE_READS = {
+    "bare": lambda key: [("LRANGE", "list", 0, -1)],
+    "cold": lambda key: [("GET", key)],
+    "multi": lambda key: [("MULTI",), ("INCR", "runs"), ("LRANGE", "list", 0, -1), ("EXEC",)],
+    "script": lambda key: [("EVAL", "redis.call('INCR', KEYS[1]) return redis.call('LRANGE', "
+                            "KEYS[2], 0, -1)", 2, "runs", "list")],
+}
+
+
+def ask_for_large_replies(stack, port, way):
+    """Thirty clients ask for 8 MB each. Gives a function for each, which reads and checks that."""
+    c, value = stack.enter_context(Client(port)), [NOISE[:MB // 8]] * 64
+    if way == "cold":
+        value = b"".join(value)
+        send(c, (("SET", key, value) for key in range(30)), 1)
+    else:
+        c("RPUSH", "list", *value)
+    wait_for("a checkpoint", lambda: c("SAVE"))
+
+    def ask(key):
+        reader, commands = stack.enter_context(Client(port, timeout=120)), LARGE_READS[way](key)
+        reader("CLIENT", "NO-EVICT", "ON")  # A busy machine may keep it from reading for long.
+        reader.send_raw(b"".join(Client.encode(*words) for words in commands))
+
+        def read():
+            reply = [reader.read() for _ in commands][-1]
+            check((reply[1] if way == "multi" else reply) == value, "a reply differs")
+        return read
+    return [ask(key) for key in range(30)]
+
+
+@pytest.mark.parametrize("way", LARGE_READS)
+@pytest.mark.parametrize("by_gateway", [False, True], ids=["direct", "gateway"])
+def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
+    [port] = free_ports(1)
+    with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
+            contextlib.ExitStack() as stack, ThreadPoolExecutor(30) as threads:
+        port = port if by_gateway else server.port
+        reads = ask_for_large_replies(stack, port, way)
+        fields = wait_for("waiting replies", lambda: (
+            "so large replies wait: 127.0.0.1:" in str(now := info(c)) and now))
+        check(int(fields["used_memory"]) < int(fields["maxmemory_rss"]), fields["used_memory"])
+        check_equal(stack.enter_context(Client(port))("INCR", "other"), 1)
+        list(threads.map(lambda read: read(), reads))
+        check_equal(c("GET", "runs"), b"30" if way in ("multi", "script") else None)
+
+
+def test_one_thread_may_read_its_connections_in_any_order():
+    with Server("memory.limit=32mb") as server, contextlib.ExitStack() as stack:
+        for read in reversed(ask_for_large_replies(stack, server.port, "bare")):
+            read()
 
 
 def test_a_client_may_send_its_whole_pipeline_before_it_reads():

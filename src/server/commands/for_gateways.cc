@@ -6,6 +6,7 @@
 #include "base/text/parse_number.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
+#include "server/gateways/gateway_link.h"
 #include "server/gateways/introduction.h"
 #include "server/server.h"
 
@@ -40,7 +41,7 @@ bool lacks_login(CommandContext& c) {
 
 void gateway_features(CommandContext& c) {
   if (lacks_login(c)) return;
-  session_of(c).as_gateway().has_features = true;
+  GatewayLink::of(session_of(c), c.server).has_features = true;
   c.reply.integer(1);
 }
 
@@ -70,7 +71,7 @@ void gateway_for(CommandContext& c) {
     return c.client.close_now("a client that is none");
   }
   if (c.client.front.access().needs_auth(c.client)) return;  // Its next command is told so.
-  GatewayLink& link = session_of(c).as_gateway();
+  GatewayLink& link = GatewayLink::of(session_of(c), c.server);
   c.is(1, "for") ? link.enter(client) : link.resume(client);
 }
 

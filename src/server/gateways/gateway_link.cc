@@ -91,6 +91,11 @@ bool may_have_run(Shard* shard, const WriteTag& write) {
 
 }  // namespace
 
+GatewayLink& GatewayLink::of(Session& session, Server& server) {
+  if (!session.of_gateway()) session.gateway = std::make_shared<GatewayLink>(session, server);
+  return *session.gateway;
+}
+
 void GatewayLink::mark_as_run(uint64_t reply_start, bool is_stored) {
   if (mutant(Mutant::kRetryByText)) return;
   std::string said;

@@ -23,6 +23,9 @@ namespace holdfast {
 class GatewayLink {
  public:
   GatewayLink(Session& session, Server& server) : session_(session), server_(server) {}
+  // Makes the link if there is none. Any user may claim to be a gateway, so that must give no right
+  // that the user lacks.
+  static GatewayLink& of(Session& session, Server& server);
 
   // False: the numbered command has run already or waits on another connection, and is dealt with.
   bool is_first_run(CommandContext& context, const Route& route, const WriteTag& number);

@@ -10,6 +10,7 @@
 #include "replica/replica.h"
 #include "replica/snapshots/snapshots.h"
 #include "resp/acl/hidden_password.h"
+#include "resp/largest_clients.h"
 #include "server/cluster_admin.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard.h"
@@ -145,6 +146,10 @@ class Finder {
 
   void look_at_memory() {
     constexpr size_t kShownKeyBytes = 64;
+    const auto clients = largest_clients(
+        {&server_.front().clients(), server_.hooks().gateway_clients}, server_.memory().bytes(),
+        server_.hooks().used_bytes(), server_.admission().is_awaited(Admission::Wait::kReaders));
+    if (clients) add(clients->name, clients->text);
     if (!server_.memory().out_of_memory()) return;
     if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {
       return add("memory",

@@ -37,7 +37,7 @@ WorkMemory work_memory(Server& server) {
   const uint64_t buffers =
       server.front().clients().memory().own_bytes() + HeldMemory::total(HeldMemory::kMessage) +
       HeldMemory::total(HeldMemory::kRead) + server.front().tracking().work_memory() +
-      (hooks.gateway_buffers ? hooks.gateway_buffers() : 0);
+      (hooks.gateway_clients != nullptr ? hooks.gateway_clients->memory().own_bytes() : 0);
   work.buffers = unless_little(buffers, kAlways);
   // A copy of what is not committed is on its way to the device.
   work.checkpoints = HeldMemory::total(HeldMemory::kImage) + unless_little(lists, kAlways) +

@@ -62,6 +62,9 @@ constexpr Remedy kRemedies[] = {
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},
+    {"client-memory", "requests and unread replies take",
+     "Make those clients read sooner or ask for less, or close them with CLIENT KILL ADDR. If the "
+     "machine has room, raise memory.limit."},
     {"tls-files", "the TLS files are not usable",
      "Correct the files until holdfast check accepts them, then send SIGHUP. Do not restart the "
      "process before that."},

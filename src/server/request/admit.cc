@@ -8,6 +8,7 @@
 #include "replica/replica.h"
 #include "resp/protocol/refusals.h"
 #include "server/commands/scripting.h"
+#include "server/gateways/gateway_link.h"
 #include "server/script_run.h"
 #include "server/server.h"
 #include "server/sync/redis_source.h"
@@ -81,6 +82,11 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
   if (may_write(flags)) {
     full_log_ = server_.admission().full_log(id(), route, (flags & kDenyOom) != 0);
     if (full_log_ != nullptr) return BlockReason::kLog;
+  }
+  // A request that has had its turn, and has then read its values, does not line up again.
+  if (request.has_large_reply && (request.preparation ? clients().memory().lacks_room_for_replies()
+                                                      : server_.admission().lacks_readers(id()))) {
+    return BlockReason::kReaders;
   }
   server_.memory().want(command, args, settings.db);
   const bool may_add =

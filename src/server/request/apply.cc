@@ -7,6 +7,7 @@
 #include "resp/protocol/refusals.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard_request.h"
+#include "server/gateways/gateway_link.h"
 #include "server/request/preparation.h"
 #include "server/script_run.h"
 #include "server/server.h"
@@ -89,7 +90,8 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   const bool has_script = (flags & kNoMandatoryKeys) != 0;
   NodeRequest::Nesting& nesting = request.nesting;
   nesting = {.home = route.keyless ? route.shard : nullptr,
-             .may_prepare = may_meet_cold_data(server_.shards(), flags, transaction_.get())};
+             .may_prepare = request.small_reply_end != UINT64_MAX ||
+                            may_meet_cold_data(server_.shards(), flags, transaction_.get())};
   if (source == nullptr && has_script) nesting.ends_ns = server_.executor().end_of_scripts(now_ns);
   if (rolls_back(*this, command, server_.options())) return 0;
   const auto may_reach = [&] {
@@ -105,6 +107,11 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
                                                      bool alone, int64_t* clock_ns) {
   Executor& executor = server_.executor();
   const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
+  // A client that is behind itself has waited for that already (ClientConn::wait_for_itself).
+  if (server_.admission().may_lack_readers() && !request.has_large_reply && source == nullptr &&
+      (of_gateway() || output.unsent_bytes() < ClientMemory::kBehindBytes)) {
+    request.small_reply_end = output.position() + clients().memory().unread().small_bytes();
+  }
   const std::optional<uint64_t> undo =
       nests ? begin_nesting(context, route, *clock_ns) : std::nullopt;
   const auto hits = front.stats().keyspace_hits, misses = front.stats().keyspace_misses;
@@ -116,7 +123,8 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   } else {
     executor.run(context, clock_ns);
   }
-  if (context.restart() != CommandContext::Restart::kPrepared) return;
+  request.small_reply_end = UINT64_MAX;
+  if (context.restart() < CommandContext::Restart::kPrepared) return;
   front.stats().keyspace_hits = hits;
   front.stats().keyspace_misses = misses;
   if (nests) request.shown = std::max(request.shown, request.nesting.shown);
@@ -125,7 +133,9 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
 // The request has been undone, and stays in the buffer.
 void Session::start_over(const CommandContext& context) {
   if (context.restart() == CommandContext::Restart::kPrepared) return block(BlockReason::kData);
-  request.stage = NodeRequest::Stage::kReachesOut;
+  if (context.restart() == CommandContext::Restart::kOverShards) {
+    request.stage = NodeRequest::Stage::kReachesOut;
+  }
   repeat_call(0);
 }
 

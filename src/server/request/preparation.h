@@ -25,9 +25,9 @@
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
-#include "replica/cold_reads.h"
 #include "replica/transactions/participant.h"
 #include "server/memory_limit.h"
+#include "server/request/cold_reads.h"
 #include "server/request/needs.h"
 
 namespace holdfast {

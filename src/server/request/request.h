@@ -50,6 +50,8 @@ struct NodeRequest {
   Budget budget;
   int64_t came_ns = 0;  // when it was read
   bool has_waited = false;
+  bool has_large_reply = false;           // It was taken back, because there was no room for that.
+  uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
   Stage stage = Stage::kNew;
   uint32_t shown = 0;                        // commands that monitors saw before it started over
   AttemptId traced_lock;                     // the last that it has waited for, if it is traced
@@ -61,7 +63,7 @@ struct NodeRequest {
   struct Nesting {
     int64_t ends_ns = 0;          // when its scripts are ended; 0: never
     const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
-    bool may_prepare = false;     // it starts over if it meets cold data, and can still be undone
+    bool may_prepare = false;     // it starts over if it has to wait, and can still be undone
     bool meets_pages = false;     // the command that runs ends at a cold page (PageIsCold)
     bool changed = false;         // one of its commands has written or published
     bool turned_away = false;     // before that, the node refused one of them for the moment

@@ -9,6 +9,7 @@
 #include "replica/replica.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/cross_shard_request.h"
+#include "server/gateways/gateway_link.h"
 #include "server/request/preparation.h"
 #include "server/server.h"
 #include "server/sync/source_conn.h"
@@ -34,13 +35,17 @@ constexpr bool kChecksPlain = true;
 
 // By Admission::Wait.
 constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
-                                     BlockReason::kRoom};
+                                     BlockReason::kRoom, BlockReason::kReaders};
 
 // TAG and its like have no reply, and belong to the command behind them.
 bool is_prefix(const Command* named, std::span<const std::string_view> args) {
   const Command* command = named == nullptr ? nullptr : named->called(args);
   return command != nullptr && command->has(kSkipMonitor) && command->has(kSkipSlowlog) &&
          command->has(kNoAuth);
+}
+
+bool is_shared_link(const Session& session) {
+  return session.of_gateway() && session.gateway->is_shared();
 }
 
 bool is_queued(const Session& session, const Command* command) {
@@ -85,7 +90,7 @@ void NodeRequest::end() {
   traced_lock = {};
   shown = 0;
   stage = Stage::kNew;
-  has_waited = false;
+  has_waited = has_large_reply = false;
 }
 
 // --- the steps ---
@@ -148,7 +153,7 @@ BlockReason Session::prepare(const Command& command, std::span<const std::string
   if (route.spans) return needs.cold.empty() ? BlockReason::kNone : BlockReason::kRoom;
   if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
   // The request is about to be turned away, and would give up its place in the line.
-  if (is_shared() && needs.cold_bytes > Preparation::kFewBytes) return BlockReason::kRoom;
+  if (is_shared_link(*this) && needs.cold_bytes > Preparation::kFewBytes) return BlockReason::kRoom;
   const Preparation::State state = preparation().step(needs, has_room);
   if (source != nullptr) source->awaits_copies = needs.awaits_copies;
   if (state == Preparation::State::kReady) return BlockReason::kNone;
@@ -197,7 +202,8 @@ Preparation& Session::preparation() {
     return false;
   }
   if (!shard->serves() || has_cold_data(*shard) || server_.loading() != nullptr ||
-      server_.follows() || server_.scripting().running != nullptr || server_.memory().is_over()) {
+      server_.follows() || server_.scripting().running != nullptr || server_.memory().is_over() ||
+      server_.admission().may_lack_readers()) {
     return false;
   }
   if (command->has(kUsesPages) && command->spec.needs != nullptr &&
@@ -224,12 +230,14 @@ Preparation& Session::preparation() {
     return true;
   }
   // Older gateways do not name their connections.
-  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) as_gateway();
+  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
+    GatewayLink::of(*this, server_);
+  }
   const Route route = route_of(parsed);
   // Like requests of a pipeline share an entry, and so do all that a source has sent together.
   if (source != nullptr ? *used == 0 : !parsed.same_command) ++server_.batch().run;
   // A transaction is turned away at its EXEC, or the rest of it would run outside of it.
-  const bool may_leave = is_shared() && !is_queued(*this, parsed.command);
+  const bool may_leave = is_shared_link(*this) && !is_queued(*this, parsed.command);
   BlockReason wait = BlockReason::kNone;
   if (may_leave && (gateway->turns_away() || route.spans) &&
       !is_prefix(parsed.command, args_of(parsed))) {
@@ -305,7 +313,8 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
 // --- waiting ---
 
 void Session::wait_for(BlockReason reason) {
-  if (reason == BlockReason::kPause) request.over_shards.reset();  // Its locks can go.
+  if (reason == BlockReason::kPause) request.over_shards.reset();    // Its locks can go.
+  if (reason == BlockReason::kReaders) request.preparation.reset();  // Its values can go.
   if (request.preparation && reason != BlockReason::kData && reason != BlockReason::kRoom &&
       reason != BlockReason::kTurn) {
     request.preparation->leave_line();

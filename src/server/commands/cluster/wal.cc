@@ -184,7 +184,7 @@ void append_later(CommandContext& c, WalDevice* device, const Append& append, in
     reply.integer(static_cast<int64_t>(waiting->last - waiting->records.size() + 1));
     return true;
   };
-  session.wait_until(BlockReason::kDevice, look, 0, [waiting](ReplyWriter& reply) {
+  session.wait_until(BlockReason::kWait, look, 0, [waiting](ReplyWriter& reply) {
     reply.error(waiting->last == 0 ? kNoRoomYet
                                    : "UNBLOCKED client unblocked: the records may be kept");
   });
@@ -261,7 +261,7 @@ void trim(CommandContext& c) {
     reply.error("ERR the other copies of the device have not been told: trim again, or trim more");
     return true;
   };
-  session_of(c).wait_until(BlockReason::kDevice, look, 0,
+  session_of(c).wait_until(BlockReason::kWait, look, 0,
                            [](ReplyWriter& reply) { reply.error(kNoRoomYet); });
 }
 
@@ -358,7 +358,7 @@ void wal_read(CommandContext& c) {
     }
     return true;
   };
-  session_of(c).wait_until(BlockReason::kDevice, look, timeout_ms,
+  session_of(c).wait_until(BlockReason::kWait, look, timeout_ms,
                            [work](ReplyWriter& reply) { work->reply(reply); });
 }
 

@@ -87,7 +87,7 @@ class IndexCall {
   bool pauses();
   // There is nothing to do until a value has been read.
   void pause_for_device();
-  bool may_pause() const { return c_.may_pause(); }
+  bool may_pause() const { return c_.may_block() && !c_.from_source(); }
   void check_time() const;
   // The reply shows all keys of the index.
   void observe();

@@ -1,5 +1,5 @@
 // See cold_reads.h.
-#include "replica/cold_reads.h"
+#include "server/request/cold_reads.h"
 
 #include "base/assert.h"
 
