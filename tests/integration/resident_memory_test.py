@@ -5,6 +5,7 @@ import hashlib
 import pathlib
 import random
 import resource
+import select
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -235,6 +236,25 @@ def test_one_thread_may_read_its_connections_in_any_order():
     with Server("memory.limit=32mb") as server, contextlib.ExitStack() as stack:
         for read in reversed(ask_for_large_replies(stack, server.port, "bare")):
             read()
+
+
+def test_a_large_aggregation_is_named():
+    copies = "".join(f' APPLY format("%s%s",@t,"{i}") AS c{i}' for i in range(12))
+    words = f"FT.AGGREGATE i * LOAD 1 @t{copies} GROUPBY 12".split() + [f"@c{i}" for i in range(12)]
+    with Server("memory.limit=32mb") as server, server.client() as c, server.client() as asker:
+        c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+        send(c, (("HSET", i, "n", i, "t", f"{i:x<4000}") for i in range(3000)))
+
+        def is_named():
+            asker.send(*words, "LIMIT", 0, 1)
+            named = False
+            while not select.select([asker.socket], [], [], 0)[0]:
+                named = named or b"MB (ft.aggregate)" in c("INFO", "health")
+            reply = asker.read()
+            check(named, str(reply)[:100])
+            return True
+
+        wait_for("its name among the problems", is_named)
 
 
 def test_a_client_may_send_its_whole_pipeline_before_it_reads():
