@@ -90,6 +90,7 @@ def test_no_setting_ends_a_process():
                 Server(*sets, config=file, directory=home / kind, wait=False))
         for kind, process in processes.items():
             process.wait_ready()
+            process.wait_admitted()
             client = stack.enter_context(process.client())
             if kind == "storage node":
                 wait_for("its shard", lambda c=client: c("SET", "k", "v") == "OK")
@@ -108,6 +109,16 @@ def test_no_setting_ends_a_process():
         for kind, process in processes.items():
             check_equal(process.process.poll(), None, f"{kind}: {process.log()[-1000:]}")
             check("starting anew" not in process.log(), f"{kind}: {process.log()[-1000:]}")
+
+
+def test_a_coordinator_is_not_ready_while_it_refuses_settings():
+    kinds = kinds_of_process()
+    with Server(*kinds["coordinator"]) as coordinator, coordinator.client() as c:
+        wait_for("the reason", lambda: b"not ready: the cluster has no" in c("INFO", "health"))
+        check("is empty" in c.error("CONFIG", "SET", "slowlog.max_len", 7), "another refusal")
+        with Server(*kinds["storage node"]):
+            coordinator.wait_admitted()
+            check_equal(c("CONFIG", "SET", "slowlog.max_len", 7), "OK")
 
 
 def test_a_group_is_left_forgotten_and_founded_again():

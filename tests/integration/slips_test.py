@@ -498,7 +498,7 @@ def test_a_gateway_serves_nodes_that_began_anew_only_after_gateway_accept(shape)
         kill(*servers)
         unmount(*servers)
         start(*servers)
-        write(door(servers[-1]), "new")
+        write_on(servers[-3:], "new")
         refusal(client, "CLUSTERDOWN")
         check(any("set cluster.founding to manual" in s.log() for s in servers), "the warning")
 

@@ -86,7 +86,7 @@ def test_a_server(partner):
         add_mover(redis)
         import_under_writes(main_line(f"127.0.0.1:{redis.port}"), server.port, [redis.port],
                             {"REDISCLI_AUTH": "secret"})
-        c("SAVE")
+        wait_for("a save, which Redis refuses during its own", lambda: c("SAVE"))
         ours("FLUSHALL")
         run(BINARY, "import", *printed("dump.rdb.*"), "--port", server.port,
             cwd=redis.directory.name)

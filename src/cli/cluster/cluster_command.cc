@@ -69,6 +69,7 @@ class LocalCluster {
   Status is_working(LocalNode node) const;
   Status can_stop(LocalNode node) const;
   Status serves() const;
+  Status has_admitted_all() const;
   // Waits until `check` passes. kNotFound: one of `watched` has ended.
   Status wait_for(const std::string& what, const Nodes& watched,
                   const std::function<Status()>& check) const;
@@ -152,6 +153,17 @@ Status LocalCluster::serves() const {
   return status;
 }
 
+// A majority can serve while another node is still empty, and refuses settings and users. An old
+// release does not tell of its readiness.
+Status LocalCluster::has_admitted_all() const {
+  for (const LocalNode node : layout_.nodes()) {
+    const RespValue info = ask(node, {"INFO", "health"});
+    const std::string why(info.error() ? info.text : info_field(info.text, "readiness"));
+    if (!why.empty() && why != "ready") return Status::unavailable(node.name() + ": " + why);
+  }
+  return {};
+}
+
 Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
                               const std::function<Status()>& check) const {
   Status waited = Wait(what, {.seconds = 60, .max_pause_ms = 100}).until([&] {
@@ -213,6 +225,7 @@ Status LocalCluster::start_node(LocalNode node) {
 }
 
 Status LocalCluster::start() {
+  const bool is_new = text_of_file(layout_file()).empty();
   Status status = choose_layout();
   if (!status.ok()) return status;
   Nodes started;
@@ -227,7 +240,10 @@ Status LocalCluster::start() {
   for (const std::string& setting : command_.settings) settings += setting + "\n";
   if (status.ok()) status = write_text_file(settings_file(), settings);
   if (status.ok()) {
-    status = wait_for("the cluster to serve", layout_.nodes(), [this] { return serves(); });
+    status = wait_for("the cluster to serve", layout_.nodes(), [&] {
+      const Status served = serves();
+      return served.ok() && is_new ? has_admitted_all() : served;
+    });
   }
   if (status.ok()) tell_ready();
   if (status.ok() || status.code() == Code::kUnavailable) return status;

@@ -216,7 +216,7 @@ void MachineNode::share_figures(Server& server, Gateway& gateway, const Lifetime
 }
 
 bool MachineNode::is_ready(Server& server, Gateway& gateway) {
-  if (!gateway.why_not_ready().empty()) return false;
+  if (!gateway.why_not_ready().empty() || server.hooks().belonging().is_nobody) return false;
   const NodeId self = server.hooks().cluster_self().node;
   return std::ranges::all_of(server.hooks().cluster_map()->shards, [&](const ClusterShard& shard) {
     const Shard* here = server.router().find_hosted(shard.id);
