@@ -56,7 +56,7 @@ std::vector<Copy> connected_copies(Server& server) {
   }
   for (const Followers::Connected& one : server.followers().connected()) {
     copies.push_back({.host = one.host(),
-                      .port = one.follower->terms.port,
+                      .port = one.follower->terms.is_import ? -1 : one.follower->terms.port,
                       .state = one.follower->copies() ? "send_bulk" : "online",
                       .seq = one.follower->confirmed_seq(),
                       .silent_s = one.silent_s});

@@ -28,7 +28,7 @@ std::string client_address_of(const Server& server, NodeId node);
 // A backup, or a server that follows this one.
 struct Copy {
   std::string host;  // where clients reach it; empty: not known
-  uint16_t port = 0;
+  int port = 0;
   std::string_view state;  // as INFO has it
   Seq seq = 0;             // it has all entries up to there
   int64_t silent_s = -1;   // -1: it has not said anything yet

@@ -150,11 +150,11 @@ def test_a_master_behind_sentinels():
 
 
 @contextlib.contextmanager
-def watching(master, replicas):
+def watching(master, replicas, program="redis-server"):
     """A Sentinel that knows so many replicas of this master, and a client of it."""
     with master.client() as c:
         wait_for("the replicas", lambda: c("INFO").count(b"state=online") >= replicas, 60)
-    with StockRedis("--sentinel", program=master.program) as sentinel, sentinel.client() as s:
+    with StockRedis("--sentinel", program=program) as sentinel, sentinel.client() as s:
         s("SENTINEL", "MONITOR", "shop", "127.0.0.1", master.port, 1)
         wait_for("their IDs",
                  lambda: sum(bool(one[b"runid"]) for one in replicas_at(s)) >= replicas)
@@ -190,6 +190,17 @@ def test_a_server_hides_the_import_from_its_sentinel(partner):
     program = partner.program() if partner else "redis-server"
     with StockRedis(program=program) as master, Server() as server, \
             StockRedis("--replicaof", "127.0.0.1", master.port, program=program) as replica, \
+            Import(url_of(master), server.port, "--follow") as tool:
+        tool.says(FOLLOWS)
+        with master.client() as c:
+            wait_for("both replicas", lambda: c("INFO").count(b"state=online") == 2, 60)
+        with watching(master, 1, program) as (_, s):
+            check_equal([int(one[b"port"]) for one in replicas_at(s)], [replica.port])
+
+
+def test_holdfast_hides_the_import_from_its_sentinel():
+    with Server() as master, Server() as server, \
+            StockRedis("--replicaof", "127.0.0.1", master.port) as replica, \
             Import(url_of(master), server.port, "--follow") as tool:
         tool.says(FOLLOWS)
         with master.client() as c:

@@ -84,7 +84,8 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   const std::string_view value = c.args[i + 1];
   bool is_number = true;
   if (c.is(i, "listening-port")) {
-    is_number = parse_number(value, &terms->port) == std::errc();
+    terms->is_import = value == "-1";
+    is_number = terms->is_import || parse_number(value, &terms->port) == std::errc();
   } else if (c.is(i, "ip-address")) {
     terms->host = value;
   } else if (c.is(i, "capa")) {  // those that are not known are for another server

@@ -32,6 +32,7 @@ namespace holdfast {
 struct FollowerTerms {
   std::string host;                        // empty: where it comes from
   uint16_t port = 0;                       // where it listens
+  bool is_import = false;                  // It announces port -1, which Sentinels ignore.
   bool copy_only = false;                  // it goes when it has the copy
   bool keys = true;                        // the copy has them
   bool functions = true;                   // likewise
