@@ -3,6 +3,7 @@ that never stop, and the loss of its data."""
 import os
 import random
 import signal
+import threading
 
 import pytest
 
@@ -103,6 +104,43 @@ def test_a_key_that_expires_at_the_target_before_it_gets_more_time_is_copied():
                         ("PEXPIRE", "list", 1), ("RPUSH", "list", 1), ("PERSIST", "list"),
                         ("EXEC",)])
             catches_up(server.port, redis.port)
+
+
+# --- changes that arrive late ---
+
+@pytest.mark.parametrize("write", [("HSET", "tardy", "a", 2), ("HDEL", "tardy", "a")],
+                         ids=["write", "deletion"])
+@pytest.mark.parametrize("way", ["replica", "events", "holdfast", "masked"])
+def test_no_success_while_a_change_is_on_its_way(way, write):
+    """The proxy holds up only the feed. A write to an excluded key masks the source's counter."""
+    def hold(data):
+        if write[0].encode() + b"\r\n" in data.upper() and b"tardy" in data:
+            released.wait()
+        return data
+
+    released = threading.Event()
+    flags = {"events": ("--scan", "--trust-events"), "masked": ("--exclude", "health")}.get(way, ())
+    with (Server() if way == "holdfast" else Redis(*QUICK_SYNC, *EVENTS)) as source, \
+            Server() as server, source.client() as c, server.client() as ours, \
+            forwarding(source.port, hold) as (port, _):
+        c("HSET", "tardy", "a", 1, "b", 1)
+        with Import(f"redis://127.0.0.1:{port}", server.port, "--follow", *flags) as tool:
+            tool.says(FOLLOWS)
+            c("SET", "heard", 1)  # A source that has never sent an event is not trusted.
+            wait_for("the first change", lambda: ours("GET", "heard"))
+            if way == "masked":
+                checks = calls(c, "replconf")
+                wait_for("a quiet time", lambda: calls(c, "replconf") > checks + 2)
+                c("SET", "health", 1)
+                wait_for("the next check", lambda n=calls(c, "replconf"): calls(c, "replconf") > n)
+            try:
+                c(*write)
+                tool.process.send_signal(signal.SIGINT)
+                tool.says("waiting for the ")
+            finally:
+                released.set()
+            check("unconfirmed" in tool.ends(), tool.said)
+        check_equal(ours("HGETALL", "tardy"), c("HGETALL", "tardy"))
 
 
 # --- writers that never stop ---

@@ -124,6 +124,7 @@ Status ChangeFeed::read_changes(const TakeChange& take) {
     command_bytes_ += taken_ - begin;
     if (outcome == RequestParser::Outcome::kError) return Status::unavailable(parser_.error());
     if (outcome == RequestParser::Outcome::kCommand) {
+      if (!replicates_ && !words.empty() && words[0] != "pmessage") ++pongs_;
       if (!take(replicates() ? Change::of_command(words, &db_) : Change::of_event(words), words)) {
         break;
       }
@@ -133,10 +134,20 @@ Status ChangeFeed::read_changes(const TakeChange& take) {
     if (const Status received = receive(0); !received.ok()) return received;
     ++steps;
     if (received_bytes_ > before) continue;
-    drained_ns_ = RealClock().mono_ns();
+    const uint64_t reached = replicates_ ? offset() : pongs_;
+    while (!expected_.empty() && expected_.front().position <= reached) expected_.pop_front();
+    drained_ns_ = expected_.empty() ? RealClock().mono_ns() : expected_.front().since_ns;
     break;
   }
   return {};
+}
+
+void ChangeFeed::expect(uint64_t position) {
+  if (!expected_.empty() && expected_.back().position >= position) {
+    expected_.back().position = position;
+  } else {
+    expected_.push_back({position, RealClock().mono_ns()});
+  }
 }
 
 // While it loads a snapshot, a replica sends empty lines. It sends nothing before that, because
@@ -144,7 +155,10 @@ Status ChangeFeed::read_changes(const TakeChange& take) {
 Status ChangeFeed::keep_alive() {
   if (awaits_snapshot()) return {};
   std::string request;
-  if (!replicates_) append_command(&request, {"PING"});
+  if (!replicates_) {
+    append_command(&request, {"PING"});
+    expect(++pings_);
+  }
   if (sync_.stage() == Stage::kCommands) append_command(&request, {"REPLCONF", "ACK", "0"});
   return client_.send(request.empty() ? "\n" : request);
 }

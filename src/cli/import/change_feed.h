@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <span>
 #include <string>
@@ -36,6 +37,8 @@ class ChangeFeed {
   Status read_changes(const TakeChange& take);
   // Keeps the source from closing the connection. To be called about once a second.
   Status keep_alive();
+  // Notes how far the source's stream is by now. A later call may correct UINT64_MAX.
+  void expect(uint64_t position);
 
   bool replicates() const { return replicates_; }
   // The source has yet to send the first byte of its snapshot.
@@ -43,7 +46,8 @@ class ChangeFeed {
   // Where in the source's replication stream the command that was given last ends.
   uint64_t offset() const { return sync_.offset() + command_bytes_; }
   uint64_t received_bytes() const { return received_bytes_; }
-  // All changes that had arrived by this time have been given.
+  const std::string& stream_id() const { return sync_.master_id(); }
+  // All changes that had arrived or were expected before this time have been given.
   int64_t drained_ns() const { return drained_ns_; }
 
  private:
@@ -62,6 +66,14 @@ class ChangeFeed {
   int db_ = 0;
   uint64_t received_bytes_ = 0, command_bytes_ = 0;
   int64_t heard_ns_ = 0, drained_ns_ = 0;
+  // A silent connection may only be slow, so the feed is behind until it reaches these positions.
+  // Events have no offsets, and the answers to PING are counted in their place.
+  struct Expected {
+    uint64_t position = 0;
+    int64_t since_ns = 0;
+  };
+  std::deque<Expected> expected_;
+  uint64_t pings_ = 0, pongs_ = 0;
 };
 
 }  // namespace holdfast

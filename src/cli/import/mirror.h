@@ -89,6 +89,7 @@ class Mirror {
   Status confirm(int db, const Keys& keys);
   Status confirm_changed();
   Status doubt_eventless(int db, const Keys& keys);
+  Status drain_feeds(int64_t written_ns);
   Result<bool> may_compare_less(uint64_t evicted, uint64_t* keys);
   Status compare_unconfirmed(const TakeKeysOf& compare);
   Result<std::vector<ValueComparison::Difference>> find_differences(int db, const Keys& keys);

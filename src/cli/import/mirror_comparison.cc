@@ -2,7 +2,7 @@
 //
 // A key that was found equal stays so until it is written, at the source or at the target. A feed
 // or the TargetWatch then names it, and it becomes unconfirmed. So all keys are equal once the
-// source is quiet, the backlog is empty, and the unconfirmed keys are equal.
+// source is quiet, its feeds and the backlog are empty, and the unconfirmed keys are equal.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cli/import/mirror.h"
+#include "cli/wait.h"
 #include "resp/protocol/append_command.h"
 
 namespace holdfast {
@@ -132,12 +133,32 @@ Status Mirror::doubt_eventless(int db, const Keys& keys) {
 
 // --- when they have stopped ---
 
+// Reads the source's counters, and copies all that it has changed until then, however late the
+// feeds bring it. It ends early if a client has written since `written_ns`.
+Status Mirror::drain_feeds(int64_t written_ns) {
+  Wait wait("the last changes of the source",
+            {.seconds = terms_.timeout_s, .min_pause_ms = 1, .max_pause_ms = 10});
+  checked_ns_ = 0;
+  Status status = attend(0);
+  const int64_t asked_ns = clock_.mono_ns();
+  const auto goes_on = [&] { return status.ok() && changes_.written_ns() == written_ns; };
+  while (goes_on() && changes_.drained_ns() <= asked_ns) {
+    const Status waited = wait.pause_after(Status::unavailable("they are still on their way"));
+    status = waited.ok() ? catch_up(0) : Status::invalid(waited.message());
+  }
+  const int64_t heard_ns = clock_.mono_ns();
+  while (goes_on() && backlog_.oldest_ns().value_or(heard_ns) < heard_ns) {
+    backlog_.end_rests();
+    status = copy_changes();
+  }
+  return status;
+}
+
 // The numbers of keys show what the feeds cannot: keys that other clients have added at the target
 // or deleted there, and many of those that lacked an event. The source may have more keys that
 // expire, because it counts them until it has deleted them.
 Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
-  checked_ns_ = 0;
-  const Status checked = attend(0);
+  const Status checked = drain_feeds(changes_.written_ns());
   const Result<KeyTotals> counted = checked.ok() ? target_.count_totals() : checked;
   const Result<KeyTotals> imported = counted.ok() ? changes_.count_imported() : counted;
   if (!imported.ok()) return imported.status();
@@ -197,8 +218,8 @@ Result<Mirror::Comparison> Mirror::compare_last() {
   }
   if (status.ok()) status = target_.flush();
   if (status.ok()) status = copier_.copy_read_counts();
-  checked_ns_ = 0;  // The counters must be read after the last key.
-  if (status.ok() || status.code() == Code::kExists) status = attend(0);
+  // The counters must be read after the last key.
+  if (status.ok() || status.code() == Code::kExists) status = drain_feeds(written_ns);
   const Result<uint64_t> evicted = status.ok() ? target_.count_evicted() : status;
   if (!evicted.ok()) return evicted.status();
   if (evicted.value() < evicted_before.value()) {

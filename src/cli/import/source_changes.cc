@@ -178,7 +178,21 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   // and swaps that came through another.
   if (has_events && watched.is_holdfast) may_have_missed_ = true;
   check_writes(watched, info, is_first);
+  if (watched.feed != nullptr && watched.feed->replicates()) expect_stream(watched, info);
   return {};
+}
+
+// A Holdfast has a stream for each follower, and gives -1 as its offset while it has more to send.
+// Without any offset, a stream that is late cannot be told from one that has nothing to say.
+void SourceChanges::expect_stream(Watched& watched, const std::string& info) {
+  if (watched.feed->awaits_snapshot()) return;
+  const std::string name =
+      watched.is_holdfast ? "stream_offset_" + watched.feed->stream_id() : "master_repl_offset";
+  if (int64_t offset = 0; parse_number(info_field(info, name), &offset) == std::errc()) {
+    watched.feed->expect(offset < 0 ? UINT64_MAX : static_cast<uint64_t>(offset));
+  } else {
+    may_have_missed_ = true;
+  }
 }
 
 // Keys that expire do not count among the changes since the last save. A save sets the count to 0.

@@ -64,7 +64,7 @@ class SourceChanges {
   bool needs_events() const;
   // Whether each primary has a feed, and none is known to have changed a key without naming it.
   bool hears_all() const;
-  // All changes that had arrived by this time are in the backlog.
+  // The backlog has got all changes that had arrived, or that a check had seen, before this time.
   int64_t drained_ns() const;
   // A primary that is written to but sends no events; null if there is none.
   const Address* mute() const;
@@ -92,6 +92,7 @@ class SourceChanges {
 
   Status take(size_t primary, Change change, std::span<const std::string_view> words);
   Status check(Watched& watched, const std::string& info);
+  void expect_stream(Watched& watched, const std::string& info);
   void check_writes(Watched& watched, const std::string& info, bool is_first);
   Status note_database(int db);
   Status at(size_t primary, const Status& status) const;

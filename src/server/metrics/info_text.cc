@@ -424,7 +424,8 @@ void standby_lines(Server& server, MetricSheet& t) {
     t.line("source_lineage", lineage);
   }
   for (const Followers::Connected& one : server.followers().connected()) {
-    if (!one.follower->terms.wants_whole) continue;  // Redis and Valkey have no use for it.
+    const FollowerTerms& terms = one.follower->terms;
+    if (!terms.wants_whole && !terms.is_import) continue;  // Redis and Valkey have no use for it.
     t.line("stream_offset_" + one.follower->id(), std::to_string(one.sent_offset));
   }
 }
