@@ -111,10 +111,12 @@ def test_no_setting_ends_a_process():
             check("starting anew" not in process.log(), f"{kind}: {process.log()[-1000:]}")
 
 
-def test_a_coordinator_is_not_ready_while_it_refuses_settings():
+def test_a_coordinator_is_ready_before_it_takes_settings():
+    """A script may wait for the coordinators before it starts the storage nodes."""
     kinds = kinds_of_process()
     with Server(*kinds["coordinator"]) as coordinator, coordinator.client() as c:
-        wait_for("the reason", lambda: b"not ready: the cluster has no" in c("INFO", "health"))
+        wait_for("readiness", lambda: b"readiness:ready" in c("INFO", "health"))
+        check(b"admitted:no" in c("INFO", "persistence"), "it is admitted")
         check("is empty" in c.error("CONFIG", "SET", "slowlog.max_len", 7), "another refusal")
         with Server(*kinds["storage node"]):
             coordinator.wait_admitted()

@@ -153,13 +153,14 @@ Status LocalCluster::serves() const {
   return status;
 }
 
-// A majority can serve while another node is still empty, and refuses settings and users. An old
-// release does not tell of its readiness.
+// A majority can serve while another node is still empty, and refuses settings and users.
 Status LocalCluster::has_admitted_all() const {
   for (const LocalNode node : layout_.nodes()) {
-    const RespValue info = ask(node, {"INFO", "health"});
-    const std::string why(info.error() ? info.text : info_field(info.text, "readiness"));
-    if (!why.empty() && why != "ready") return Status::unavailable(node.name() + ": " + why);
+    const RespValue info = ask(node, {"INFO", "persistence"});
+    if (info.error() || info_field(info.text, "admitted") == "no") {
+      return Status::unavailable(node.name() + ": " +
+                                 (info.error() ? info.text : "it is still empty"));
+    }
   }
   return {};
 }

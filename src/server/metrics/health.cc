@@ -218,10 +218,7 @@ std::string why_not_ready(Server& server) {
     const ReplicaCore& core = only->replica()->core();
     const std::vector<Member>& voters = core.membership().voters;
     const bool votes = std::ranges::find(voters, core.self()) != voters.end();
-    if (!why.empty()) return std::string(why);
-    if (!votes) return "this member has no vote yet";
-    // Coordinators elect a leader before the cluster is founded, and refuse changes until then.
-    return server.hooks().belonging().is_nobody ? "the cluster has no shards yet" : "";
+    return std::string(why.empty() && !votes ? "this member has no vote yet" : why);
   }
   const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
   if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";

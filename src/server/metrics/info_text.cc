@@ -305,6 +305,7 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
           s.hooks.store_format ? static_cast<uint64_t>(s.hooks.store_format()) : 0,
           "Format of the store; 5 once the upgrade to 0.3.0 is finished, 0 while it is loaded.");
   t.line("identity", hex16(s.hooks.belonging().identity));
+  t.line("admitted", s.hooks.belonging().is_nobody ? "no" : "yes");
   t.gauge("last_seq", "holdfast_last_seq", shards.sum(std::mem_fn(&Shard::last_seq)),
           "Number of the newest log entry, summed over the shards.");
   t.gauge("commit_seq", "holdfast_commit_seq", shards.sum(std::mem_fn(&Shard::commit_seq)),
