@@ -83,11 +83,17 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     return may && !shard_->failed() && !from_source() &&
            (origin.is_trial || shard_->locks().holder(db, key, true) == nullptr);  // T1
   };
+  // Unlike the command's own effects, an expiry does not keep it from starting over.
+  const auto expiring = [this](const auto& emit_expiry) {
+    const bool deferred = keyspace_->parts().defers_reads();
+    emit_expiry();
+    keyspace_->parts().defer_reads(deferred && (outer_ == nullptr || shard_->undo().is_begun()));
+  };
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
     if (shard_->serves() && erases()) {
       client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
-      shard_->emit(Effect::erase(db, key));
+      expiring([&] { shard_->emit(Effect::erase(db, key)); });
       ++client.front.stats().expired_keys;
     }
     return nullptr;
@@ -96,7 +102,8 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
                               has_passed(hash_next_expiry_ms(object->collection()));
   if (has_due_fields && erases()) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
-    const bool emptied = expire_fields(*shard_, db, key, *object, now_ms);
+    bool emptied = false;
+    expiring([&] { emptied = expire_fields(*shard_, db, key, *object, now_ms); });
     client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
     return find(db, key, with_value);
   }

@@ -148,8 +148,9 @@ void Executor::take_back(CommandContext& context) {
   const bool reads_keys = command.has(kReadonly) && !command.on_device() &&
                           (command.spec.keys[0].has_keys() || command.on_all_keys());
   const bool nests = context.outer() != nullptr || command.has(kNoMandatoryKeys);
-  request.has_large_reply = nests ? request.nesting.may_prepare && rollback_.insist() : reads_keys;
-  if (request.has_large_reply) context.start_over(CommandContext::Restart::kWithRoom);
+  if (!(nests ? request.nesting.may_prepare && rollback_.insist() : reads_keys)) return;
+  request.large_reply_bytes = context.reply.output().unsent_bytes();
+  context.start_over(CommandContext::Restart::kWithRoom);
 }
 
 void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {

@@ -84,8 +84,9 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
     if (full_log_ != nullptr) return BlockReason::kLog;
   }
   // A request that has had its turn, and has then read its values, does not line up again.
-  if (request.has_large_reply && (request.preparation ? clients().memory().lacks_room_for_replies()
-                                                      : server_.admission().lacks_readers(id()))) {
+  if (request.large_reply_bytes > 0 &&
+      (request.preparation ? clients().memory().lacks_room_for_replies()
+                           : server_.admission().lacks_readers(id()))) {
     return BlockReason::kReaders;
   }
   server_.memory().want(command, args, settings.db);

@@ -43,12 +43,12 @@ void ColdReads::begin(Shard& shard, const Read& read) {
   Keyspace& keyspace = shard.keyspace();
   if (read.is_page) {
     Part* page = keyspace.parts().find_cold_page(read.ref);
-    if (page == nullptr) return;
+    if (page == nullptr) return charge_.take(read.kept_bytes);
     keyspace.parts().fetch_page(*page, arrived);
   } else {
     const KeyRef key = keyspace.key(read.key);
     const Object* object = keyspace.find(read.db, key);
-    if (object == nullptr || !object->cold()) return;
+    if (object == nullptr || !object->cold()) return charge_.take(read.kept_bytes);
     shard.cold_values().fetch(read.db, key, *object, arrived);
   }
   ++reading_;

@@ -32,7 +32,8 @@ class ColdReads {
   // A page that is in memory already is only kept there.
   void add(Shard& shard, const Part& page) { add(shard, {shard.id(), page.ref, page.size}); }
   uint64_t bytes() const { return charge_.bytes(); }
-  bool under_way() const { return reading_ > 0; }
+  // A shard that goes drops its callbacks, each of which holds a reference to `alive`.
+  bool under_way() const { return reading_ > 0 && lifetime_.alive().use_count() > 2; }
 
  private:
   // The data may change before its turn, so a read names what it is for.

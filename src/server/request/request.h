@@ -50,7 +50,7 @@ struct NodeRequest {
   Budget budget;
   int64_t came_ns = 0;  // when it was read
   bool has_waited = false;
-  bool has_large_reply = false;           // It was taken back, because there was no room for that.
+  uint64_t large_reply_bytes = 0;         // of a reply that was taken back for lack of room
   uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
   Stage stage = Stage::kNew;
   uint32_t shown = 0;                        // commands that monitors saw before it started over

@@ -90,7 +90,8 @@ void NodeRequest::end() {
   traced_lock = {};
   shown = 0;
   stage = Stage::kNew;
-  has_waited = has_large_reply = false;
+  large_reply_bytes = 0;
+  has_waited = false;
 }
 
 // --- the steps ---
@@ -327,7 +328,12 @@ void Session::wait_for(BlockReason reason) {
   block(reason, reason == BlockReason::kLock ? kLookAgainMs : 0);
   if (reason == BlockReason::kLock) server_.wait_for_locks(*this);
   if (const auto* wait = std::ranges::find(kAdmitted, reason); wait != std::end(kAdmitted)) {
-    server_.admission().enter(id(), request.came_ns, static_cast<Admission::Wait>(wait - kAdmitted),
+    // A reply may pass larger ones that came a little earlier, by a second for each megabyte.
+    const uint64_t later_us = reason == BlockReason::kReaders
+                                  ? std::min<uint64_t>(request.large_reply_bytes, 10 << 20)
+                                  : 0;
+    server_.admission().enter(id(), request.came_ns + 1000 * static_cast<int64_t>(later_us),
+                              static_cast<Admission::Wait>(wait - kAdmitted),
                               reason == BlockReason::kLog ? full_log_ : nullptr);
   }
 }

@@ -112,6 +112,15 @@ TEST_CASE("preparation: a sort in a transaction or script has the values of its 
   }
 }
 
+TEST_CASE("preparation: a sort starts over although it has found an expired key") {
+  ColdServer f;
+  f.run({"DEBUG", "SET-ACTIVE-EXPIRE", "0"});
+  f.exec({{"RPUSH", "ids", "1"}, {"SET", "weight:1", "1", "PX", "1"}});
+  f.reactor().run_for(10);
+  CHECK(f.run({"SORT", "ids", "BY", "weight:*", "GET", "*"}) == "*1\r\n" + bulk(job(1)));
+  CHECK(f.reads_on_the_spot() == 0);
+}
+
 TEST_CASE("preparation: what was read stays in memory until its request ends, and no longer") {
   ColdServer f;
   const auto cool = [&f] { f.shard().cold_values().cool(UINT64_MAX, 1'000'000); };
