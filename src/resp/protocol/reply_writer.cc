@@ -2,6 +2,7 @@
 #include "resp/protocol/reply_writer.h"
 
 #include "base/large_block.h"
+#include "resp/protocol/reply_blocks.h"
 
 namespace holdfast {
 namespace {
@@ -95,7 +96,7 @@ void ReplyWriter::bulk(const Bytes& bytes) {
 
 void ReplyWriter::bulk(std::string_view bytes) {
   if (bytes.size() >= LargeBlock::kLeast) {
-    if (const Bytes shared = LargeBlock::share(bytes)) return bulk(shared);
+    if (const Bytes shared = share_with_reply(bytes)) return bulk(shared);
   }
   char* start = out_->reserve(bytes.size() + kNumberLine + 2);
   char* out = write_number(start, '$', static_cast<int64_t>(bytes.size()));

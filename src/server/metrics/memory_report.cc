@@ -10,6 +10,7 @@
 #include "replica/devices/volume.h"
 #include "replica/devices/wal_device.h"
 #include "replica/replica.h"
+#include "resp/protocol/reply_blocks.h"
 #include "script/functions.h"
 #include "script/scripts.h"
 #include "server/feed/feed_trim.h"
@@ -37,6 +38,7 @@ WorkMemory work_memory(Server& server) {
   const uint64_t buffers =
       server.front().clients().memory().own_bytes() + HeldMemory::total(HeldMemory::kMessage) +
       HeldMemory::total(HeldMemory::kRead) + server.front().tracking().work_memory() +
+      bytes_left_to_replies() +
       (hooks.gateway_clients != nullptr ? hooks.gateway_clients->memory().own_bytes() : 0);
   work.buffers = unless_little(buffers, kAlways);
   // A copy of what is not committed is on its way to the device.
