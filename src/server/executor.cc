@@ -68,8 +68,9 @@ uint64_t Executor::spare_memory() const {
   return (usable - std::min(usable, hooks_.used_bytes())) / 2;
 }
 
-inline void Executor::record_call(CommandContext& context, const ReplyWriter::Mark& start,
-                                  int64_t took_ns) {
+[[gnu::always_inline]] inline void Executor::record_call(CommandContext& context,
+                                                         const ReplyWriter::Mark& start,
+                                                         int64_t took_ns) {
   const Command& command = context.command;
   // TAG and WITHIN belong to the command behind them.
   const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
@@ -85,8 +86,8 @@ inline void Executor::record_call(CommandContext& context, const ReplyWriter::Ma
   }
 }
 
-inline void Executor::log_call(const CommandContext& context, int64_t took_us,
-                               uint64_t reply_bytes) {
+[[gnu::always_inline]] inline void Executor::log_call(const CommandContext& context,
+                                                      int64_t took_us, uint64_t reply_bytes) {
   if (context.command.has(kSkipSlowlog)) return;
   const auto log = [&context](CommandLog& to, int64_t amount, int64_t threshold, uint64_t max_len) {
     if (threshold >= 0 && amount >= threshold) add_to_log(context, to, amount, threshold, max_len);

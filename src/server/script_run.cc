@@ -363,12 +363,12 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
   if (reason.empty()) {
     if (command->has(kWrite)) wrote = true;
     context.executor.run_nested(context, reply, *command, args, true);
-    if (context.restart() == CommandContext::Restart::kPrepared) reason = errors::kScriptRunsAgain;
-  } else {
-    CallStats& calls = server_.stats().calls;
-    if (command != nullptr) ++calls.of(*command).rejected;
-    calls.count_error(reason.starts_with('-') ? reason.substr(1, reason.find(' ') - 1) : "ERR");
+    if (context.restart() != CommandContext::Restart::kPrepared) return {};
+    return std::string(errors::kScriptRunsAgain);
   }
+  CallStats& calls = server_.stats().calls;
+  if (command != nullptr) ++calls.of(*command).rejected;
+  calls.count_error(reason.starts_with('-') ? reason.substr(1, reason.find(' ') - 1) : "ERR");
   return reason;
 }
 

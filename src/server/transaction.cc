@@ -23,6 +23,8 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
   }
   if (command.spec.name == "select") selected_ = parse_database(args[1]).value_or(selected_);
   if (refused || spoiled_) return;
+  constexpr size_t kUsualArguments = 16;
+  args_.reserve(kUsualArguments);
   commands_.push_back({&command, args_.size(), args.size()});
   for (const std::string_view arg : args) {
     args_.push_back(keep(arg));

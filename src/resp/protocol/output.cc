@@ -153,12 +153,15 @@ bool Output::waits_for(const Shard& shard) const {
 size_t Output::gather(std::span<iovec> parts, uint64_t most, const Bytes** owners) const {
   uint64_t left = std::min(most, (holds_.empty() ? appended_ : holds_.front().from) - sent_);
   size_t count = 0;
-  for (size_t i = 0; i < chunks_.size() && left > 0 && count < parts.size(); ++i) {
-    const size_t skip = i == 0 ? first_offset_ : 0;
-    const auto size = static_cast<size_t>(std::min<uint64_t>(used(i) - skip, left));
+  size_t offset = first_offset_;
+  for (const Chunk& chunk : chunks_) {
+    if (left == 0 || count == parts.size()) break;
+    char* const from = chunk.data + std::exchange(offset, 0);
+    const char* const end = &chunk == &chunks_.back() ? end_ : chunk.data + chunk.size;
+    const auto size = static_cast<size_t>(std::min<uint64_t>(end - from, left));
     if (size == 0) continue;
-    if (owners != nullptr) owners[count] = chunks_[i].shared ? &chunks_[i].shared : nullptr;
-    parts[count++] = {chunks_[i].data + skip, size};
+    if (owners != nullptr) owners[count] = chunk.shared ? &chunk.shared : nullptr;
+    parts[count++] = {from, size};
     left -= size;
   }
   return count;

@@ -198,13 +198,10 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   if (!reason.empty()) return reason;
   const std::string_view no_room = lack_of_room(command, route, number);
+  if (!no_room.empty()) return std::string(no_room);
   const ScriptRun* script = server_.scripting().running;
-  if (!no_room.empty()) {
-    reason = no_room;
-  } else if (script != nullptr && !command.has(kAllowBusy)) {
-    reason = script->busy_error();
-  }
-  return reason;
+  if (script != nullptr && !command.has(kAllowBusy)) return std::string(script->busy_error());
+  return {};
 }
 
 // --- the verdict ---

@@ -61,6 +61,16 @@ FrontClient::Greeting Session::greeting() const {
           master_of(server_) ? "replica" : "master"};
 }
 
+[[gnu::always_inline]] inline void Session::finish_reply(const Command* ran, uint64_t start,
+                                                         const Dependency& rests_on) {
+  if (wants_reply(ran)) {
+    front.send_reply(*this, start, rests_on);
+  } else {
+    output.rewind(start);
+  }
+  end_command(ran);
+}
+
 void Session::refuse(const Command* command, std::string_view reason) {
   RedisSource& followed = server_.source();
   // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
@@ -239,15 +249,6 @@ void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64
 void Session::finish_reply(const CommandContext& context, uint64_t start) {
   depends_on.add(context.observed());
   finish_reply(&context.command, start, context.observed());
-}
-
-void Session::finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on) {
-  if (wants_reply(ran)) {
-    front.send_reply(*this, start, rests_on);
-  } else {
-    output.rewind(start);
-  }
-  end_command(ran);
 }
 
 // Sends what the command had to tell to others, and to its own client behind the reply.
