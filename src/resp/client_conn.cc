@@ -52,6 +52,7 @@ void ClientConn::count_memory() {
   } else if (output.allocated_bytes() >= ClientMemory::kBehindBytes && !closing_ &&
              client_class() == ClientClass::kNormal) {
     now.unread = output.allocated_bytes();
+    if (carries_others()) now.passed = now.shared;
   }
   clients_.memory().count(&counted_, now);
 }

@@ -48,6 +48,7 @@ class ClientMemory {
     uint64_t flood = 0;   // if the client is flooded: all that is not shared
     uint64_t apart = 0;   // the same, if its class has its own limit
     uint64_t unread = 0;  // its replies, if it is behind with them
+    uint64_t passed = 0;  // of those, at a gateway link: the shared ones, which it is going to copy
   };
   class Client {
    public:
@@ -85,6 +86,7 @@ class ClientMemory {
     sum_.all += now.all - counted->all;
     sum_.shared += now.shared - counted->shared;
     sum_.flood += now.flood - counted->flood;
+    sum_.passed += now.passed - counted->passed;
     sum_.apart += now.apart - counted->apart;
     largest_ = std::max(largest_, now.all - now.shared - now.flood - now.apart);
     if (now.unread != counted->unread) unread_->change(counted->unread, now.unread);
@@ -106,7 +108,8 @@ class ClientMemory {
   const UnreadReplies& unread() const { return *unread_; }
   // Replies may share their bytes with the data, so the whole process has to be over its share too.
   bool lacks_room_for_replies() const {
-    return unread_->is_full() && !strict() && used_ && used_() > options_.memory_limit + limit();
+    return unread_->is_full() && !strict() && used_ &&
+           used_() + sum_.passed > options_.memory_limit + limit();
   }
   // To be called once a turn. `awaited`: a request waits for that room.
   void look_at_replies(bool awaited) {

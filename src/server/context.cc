@@ -1,6 +1,8 @@
 // See context.h.
 #include "server/context.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 #include "replica/expire_due.h"
 #include "replica/shard.h"
@@ -131,9 +133,11 @@ Object* CommandContext::find_read(DbId db, const KeyRef& key) {
   return object;
 }
 
-void CommandContext::need_values(std::vector<std::string> cold_keys) const {
-  if (cold_keys.empty() || !keyspace_->parts().defers_reads()) return;
-  throw ValuesAreCold{client.settings.db, std::move(cold_keys)};
+void CommandContext::need_values(std::span<const Object* const> found) const {
+  if (!keyspace_->parts().defers_reads() || std::ranges::none_of(found, &Object::cold)) return;
+  std::vector<std::string> keys;
+  for (const Object* object : found) keys.emplace_back(object->key());
+  throw ValuesAreCold{client.settings.db, std::move(keys)};
 }
 
 bool CommandContext::expect_type(const Object* object, ObjectType type) {

@@ -151,9 +151,9 @@ class CommandContext : public Call {
   Object* find_write(DbId db, const KeyRef& key) { return find(db, key, command.reads_values); }
   // With its value, for a command that is not marked as one that reads values.
   Object* find_value(const KeyRef& key) { return find(db_, key, true); }
-  // For keys that the command has found by itself. Their values are read while others go on, and
-  // the request starts over. If it cannot, this returns, and they are read when they are used.
-  void need_values(std::vector<std::string> cold_keys) const;
+  // For keys that the command has found by itself. If some are cold, they are read while others go
+  // on, and the request starts over. If it cannot, this returns, and they are read on the spot.
+  void need_values(std::span<const Object* const> found) const;
   // Erases what has expired of the key.
   void expire(DbId db, const KeyRef& key) { find(db, key, false); }
   // True for null and for an object of this type; else replies WRONGTYPE.

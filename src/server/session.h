@@ -215,6 +215,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_paused(const Command& command, std::span<const std::string_view> args,
                  const Route& route);
   bool waits_for_move(const Command& command, const Route& route);
+  bool may_wait_for_readers() const;
   bool is_held_back(const Route& route) const;
   BlockReason wait_for_room(const Command& command, std::span<const std::string_view> args,
                             const Route& route);

@@ -1,6 +1,7 @@
 """memory.limit bounds what the process holds, and whatever grows beside the data pays for itself:
 no key is evicted for clients, lists of changed keys, copies or indexes."""
 import contextlib
+import functools
 import hashlib
 import pathlib
 import random
@@ -187,37 +188,37 @@ def test_a_client_that_reads_slower_than_it_asks_is_served():
 
 LARGE_READS = {
     "bare": lambda key: [("LRANGE", "list", 0, -1)],
+    "hot": lambda key: [("GET", 0)],
     "cold": lambda key: [("GET", key)],
     "multi": lambda key: [("MULTI",), ("INCR", "runs"), ("LRANGE", "list", 0, -1), ("EXEC",)],
-    "script": lambda key: [("EVAL", "redis.call('INCR', KEYS[1]) return redis.call('LRANGE', "
-                            "KEYS[2], 0, -1)", 2, "runs", "list")],
+    "script": lambda key: [("EVAL", "redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[2])",
+                            2, "runs", 0)],
 }
 
 
 def ask_for_large_replies(stack, port, way):
     """Thirty clients ask for 8 MB each. Gives a function for each, which reads and checks that."""
     c, value = stack.enter_context(Client(port)), [NOISE[:MB // 8]] * 64
-    if way == "cold":
+    if way in ("hot", "cold", "script"):
         value = b"".join(value)
-        send(c, (("SET", key, value) for key in range(30)), 1)
+        send(c, (("SET", key, value) for key in range(30 if way == "cold" else 1)), 1)
     else:
         c("RPUSH", "list", *value)
     wait_for("a checkpoint", lambda: c("SAVE"))
-
-    def ask(key):
-        reader, commands = stack.enter_context(Client(port, timeout=120)), LARGE_READS[way](key)
+    readers = [stack.enter_context(Client(port, timeout=120)) for _ in range(30)]
+    for reader in readers:
         reader("CLIENT", "NO-EVICT", "ON")  # A busy machine may keep it from reading for long.
-        reader.send_raw(b"".join(Client.encode(*words) for words in commands))
+    for key, reader in enumerate(readers):
+        reader.send_raw(b"".join(Client.encode(*words) for words in LARGE_READS[way](key)))
 
-        def read():
-            reply = [reader.read() for _ in commands][-1]
-            check((reply[1] if way == "multi" else reply) == value, "a reply differs")
-        return read
-    return [ask(key) for key in range(30)]
+    def read(reader):
+        reply = [reader.read() for _ in LARGE_READS[way](0)][-1]
+        check((reply[1] if way == "multi" else reply) == value, "a reply differs")
+    return [functools.partial(read, reader) for reader in readers]
 
 
-@pytest.mark.parametrize("way", LARGE_READS)
-@pytest.mark.parametrize("by_gateway", [False, True], ids=["direct", "gateway"])
+@pytest.mark.parametrize("way, by_gateway", [  # A node's own replies share a hot string.
+    (way, by) for way in LARGE_READS for by in (False, True) if by or way != "hot"])
 def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
     [port] = free_ports(1)
     with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
@@ -225,7 +226,7 @@ def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
         port = port if by_gateway else server.port
         reads = ask_for_large_replies(stack, port, way)
         fields = wait_for("waiting replies", lambda: (
-            "so large replies wait: 127.0.0.1:" in str(now := info(c)) and now))
+            "so large replies wait: " in str(now := info(c)) and now))
         check(int(fields["used_memory"]) < int(fields["maxmemory_rss"]), fields["used_memory"])
         check_equal(stack.enter_context(Client(port))("INCR", "other"), 1)
         list(threads.map(lambda read: read(), reads))

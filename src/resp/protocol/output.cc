@@ -104,6 +104,7 @@ void Output::rewind(uint64_t position) {
     room_ = chunks_.back().room();
   }
   while (!holds_.empty() && holds_.back().from >= position) holds_.pop_back();
+  if (allocated_ > kChunkBytes && empty()) clear();  // Its client may have to wait for long.
 }
 
 void Output::fill(const Late& late, std::string_view bytes) {

@@ -70,6 +70,12 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
   return false;
 }
 
+// A client that is behind itself has waited for that already (ClientConn::wait_for_itself).
+bool Session::may_wait_for_readers() const {
+  return request.large_reply_bytes == 0 && source == nullptr &&
+         (of_gateway() || output.unsent_bytes() < ClientMemory::kBehindBytes);
+}
+
 // No request over shards begins in a slot that is about to be given away (T9).
 [[gnu::always_inline]] inline bool Session::is_held_back(const Route& route) const {
   return route.spans && request.over_shards == nullptr && route.shard != nullptr &&

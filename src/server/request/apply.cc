@@ -117,9 +117,7 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
                                                      bool alone, int64_t* clock_ns) {
   Executor& executor = server_.executor();
   const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
-  // A client that is behind itself has waited for that already (ClientConn::wait_for_itself).
-  if (server_.admission().may_lack_readers() && request.large_reply_bytes == 0 &&
-      source == nullptr && (of_gateway() || output.unsent_bytes() < ClientMemory::kBehindBytes)) {
+  if (server_.admission().may_lack_readers() && may_wait_for_readers()) {
     request.small_reply_end = output.position() + clients().memory().unread().small_bytes();
   }
   const std::optional<uint64_t> undo =

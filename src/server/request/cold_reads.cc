@@ -2,6 +2,7 @@
 #include "server/request/cold_reads.h"
 
 #include "base/assert.h"
+#include "replica/transactions/drafts.h"
 
 namespace holdfast {
 
@@ -12,11 +13,11 @@ ColdReads::~ColdReads() {
   }
 }
 
-void ColdReads::add(Shard& shard, DbId db, const Object& cold) {
-  HF_ASSERT(cold.cold());
-  const bool is_in_parts = shard.keyspace().parts().head(cold.ref()) != nullptr;
-  add(shard, {shard.id(), cold.ref(), is_in_parts ? 0 : cold.cold_size().bytes, false, db,
-              std::string(cold.key())});
+void ColdReads::add(Shard& shard, DbId db, const Object& object, bool keeps) {
+  HF_ASSERT(object.has_ref());
+  keeps = keeps && shard.keyspace().parts().head(object.ref()) == nullptr;
+  add(shard, {shard.id(), object.ref(), keeps ? bytes_of_value(object) : 0, false, db,
+              std::string(object.key())});
 }
 
 void ColdReads::add(Shard& shard, Read read) {

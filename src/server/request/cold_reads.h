@@ -28,8 +28,8 @@ class ColdReads {
   ColdReads(const ColdReads&) = delete;
   ColdReads& operator=(const ColdReads&) = delete;
 
-  void add(Shard& shard, DbId db, const Object& cold);
-  // A page that is in memory already is only kept there.
+  // A value or page that is in memory already is only kept there. REQUIRES: it has a record.
+  void add(Shard& shard, DbId db, const Object& object, bool keeps = true);
   void add(Shard& shard, const Part& page) { add(shard, {shard.id(), page.ref, page.size}); }
   uint64_t bytes() const { return charge_.bytes(); }
   // A shard that goes drops its callbacks, each of which holds a reference to `alive`.

@@ -1,6 +1,7 @@
 // See needs.h.
 #include "server/request/needs.h"
 
+#include "replica/transactions/drafts.h"
 #include "store/parts/in_parts.h"
 
 namespace holdfast {
@@ -26,6 +27,15 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
 
 void Needs::add_kept(const Command& command, std::span<const std::string> words, int its_db) {
   add(command, std::vector<std::string_view>(words.begin(), words.end()), its_db);
+}
+
+void Needs::add_met(const ValuesAreCold& met) {
+  for (const std::string& key : met.keys) {
+    Found found = find(met.db, key);
+    if (found.object == nullptr || !found.object->has_ref()) continue;
+    cold_bytes += bytes_of_value(*found.object);
+    cold.push_back(std::move(found));
+  }
 }
 
 Needs::Found Needs::find(int logical_db, std::string_view name) const {

@@ -59,6 +59,8 @@ class Needs {
   void add_kept(const Command& command, std::span<const std::string> words, int db);
   // Adds the whole value of a key that is going to be copied.
   void add_copy(int its_db, std::string_view key) { add_value(find(its_db, key), Pages::kIfFew); }
+  // Adds those that are in memory too, or they might be the next to leave it.
+  void add_met(const ValuesAreCold& met);
   bool empty() const { return cold.empty() && searches.empty() && !blocks && !awaits_copies; }
 
   // --- for the function of a row ---

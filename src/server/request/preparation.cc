@@ -22,7 +22,7 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
   for (const Needs::Search& needed : needs.searches) {
     if (search(needed) == State::kWaits) return State::kWaits;
   }
-  for (const std::string& key : met_values_.keys) needs.add_copy(met_values_.db, key);
+  needs.add_met(met_values_);
   for (const Needs::Found& found : needs.cold) {
     if (found.object->cold()) memory_.want(*found.object);
   }

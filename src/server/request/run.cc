@@ -155,6 +155,13 @@ BlockReason Session::prepare(const Command& command, std::span<const std::string
   if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
   // The request is about to be turned away, and would give up its place in the line.
   if (is_shared_link(*this) && needs.cold_bytes > Preparation::kFewBytes) return BlockReason::kRoom;
+  // A string is usually read to be sent, and would leave memory again while its reply waits.
+  if (needs.cold_bytes > clients().memory().unread().small_bytes() && command.has(kReadonly) &&
+      command.spec.group == "string" && may_wait_for_readers() &&
+      server_.admission().lacks_readers(id())) {
+    request.large_reply_bytes = needs.cold_bytes;
+    return BlockReason::kReaders;
+  }
   const Preparation::State state = preparation().step(needs, has_room);
   if (source != nullptr) source->awaits_copies = needs.awaits_copies;
   if (state == Preparation::State::kReady) return BlockReason::kNone;

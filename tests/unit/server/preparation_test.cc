@@ -121,6 +121,20 @@ TEST_CASE("preparation: a sort starts over although it has found an expired key"
   CHECK(f.reads_on_the_spot() == 0);
 }
 
+TEST_CASE("preparation: a sort keeps the values that were in memory while it waits for others") {
+  ColdServer f;
+  f.exec({{"RPUSH", "ids", "1", "2"}, {"GET", "1"}});
+  const uint64_t fetched = f.shard().cold_values().stats().fetched;
+  const auto client = f.connect();
+  f.disk().hold_reads(0);
+  client->send({"SORT", "ids", "GET", "*"});
+  CHECK(client->received(20).empty());
+  f.shard().cold_values().cool(UINT64_MAX, 1'000'000);
+  f.disk().hold_reads(UINT64_MAX);
+  CHECK(client->received(100) == "*2\r\n" + bulk(job(1)) + bulk(job(2)));
+  CHECK(f.shard().cold_values().stats().fetched == fetched + 1);
+}
+
 TEST_CASE("preparation: what was read stays in memory until its request ends, and no longer") {
   ColdServer f;
   const auto cool = [&f] { f.shard().cold_values().cool(UINT64_MAX, 1'000'000); };

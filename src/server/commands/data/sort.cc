@@ -90,16 +90,16 @@ void need_values_of(CommandContext& c, std::span<const std::string_view> pattern
                     const std::vector<Item>& items) {
   if (c.keyspace().cold().count() == 0) return;
   std::unordered_set<const Object*> seen;
-  std::vector<std::string> cold;
+  std::vector<const Object*> found;
   for (std::string_view field; const std::string_view pattern : patterns) {
     for (const Item& item : items) {
       const std::optional<std::string> key = key_of_pattern(pattern, item.text, &field);
       if (!key) break;
       const Object* object = c.keyspace().find(c.db(), c.keyspace().key(*key));
-      if (object != nullptr && object->cold() && seen.insert(object).second) cold.push_back(*key);
+      if (object != nullptr && seen.insert(object).second) found.push_back(object);
     }
   }
-  c.need_values(std::move(cold));
+  c.need_values(found);
 }
 
 // --- arguments ---

@@ -23,6 +23,7 @@
 #include "server/commands/documents/place_in_line.h"
 #include "server/commands/within.h"
 #include "server/context.h"
+#include "server/request/cold_reads.h"
 #include "server/search/freed_in_steps.h"
 
 namespace holdfast {
@@ -48,8 +49,8 @@ struct IndexProgress : CallProgress {
   // If the reading of the page pauses, the rows are searched once more for what has changed.
   enum { kSearching, kReading, kSearchingAgain } phase = kSearching;
   FreedInSteps<search::Aggregator> aggregator;
-  std::vector<Epoch> epochs;         // of the shards, when the aggregator began
-  std::shared_ptr<size_t> fetching;  // how many values of the page are on their way, if any
+  std::vector<Epoch> epochs;       // of the shards, when the aggregator began
+  std::optional<ColdReads> reads;  // of the next values
   std::optional<KeyWalk> walk;
 };
 

@@ -53,22 +53,23 @@ void ft_info(CommandContext& c) {
 // Values that are on the device only are fetched ahead, side by side. One that is missing
 // nevertheless is read on the spot. False: the call has paused.
 bool read_unread(CommandContext& c, IndexCall& call, auto& reader, const auto& read_next) {
+  constexpr uint64_t kKeptBytes = 4 << 20;  // An aggregation may pass over far more than fits.
   if (!call.may_pause() && reader.has_unread()) {
-    std::vector<std::string> cold;
+    std::vector<const Object*> cold;
     reader.look_ahead(UINT32_MAX,
-                      [&cold](auto&, const KeyRef& key, auto&) { cold.emplace_back(key.bytes); });
-    c.need_values(std::move(cold));
+                      [&cold](auto&, auto&, const Object& one) { cold.push_back(&one); });
+    c.need_values(cold);
   }
-  std::shared_ptr<size_t>& fetching = call.progress().fetching;
-  const auto fetch = [&](search::Index& index, const KeyRef& key, const Object& object) {
-    if (fetching == nullptr) fetching = std::make_shared<size_t>(0);
-    ++*fetching;
-    call.shard_of(index).cold_values().fetch(index.db(), key, object,
-                                             [left = fetching] { --*left; });
-  };
+  std::optional<ColdReads>& reads = call.progress().reads;
   while (reader.has_unread()) {
+    uint64_t bytes = 0;
+    const auto fetch = [&](search::Index& index, const KeyRef&, const Object& object) {
+      if (bytes == 0) reads.emplace(c.server.shards(), c.origin.request.budget, c.origin.waker());
+      bytes += object.cold_size().bytes;
+      reads->add(call.shard_of(index), index.db(), object, bytes <= kKeptBytes);
+    };
     if (call.may_pause()) reader.look_ahead(ColdValues::kMaxAhead, std::ref(fetch));
-    if (fetching != nullptr && *fetching > 0) {
+    if (reads && reads->under_way()) {
       call.check_time();
       call.pause_for_device();
       return false;
