@@ -40,7 +40,7 @@ MASKS = {r"xinfo\|consumers": r"(?<='idle', )\d+|(?<='inactive', )\d+",
          "h?p?ttl": r"\d{7,}", r"ft\.cursor\|read": r"[1-9]\d*(?=\]$)"}
 # Beside Redis: what is internal, what counts the keys of modules, and options that only Valkey has.
 NOT_COMPARED = r"DUMP|OBJECT REFCOUNT|DBSIZE|KEYS|.*BYPOLYGON|ZSCAN .*NOSCORES|HSETEX \S+ [NX]X"
-NOT_IN_XINFO = r"'(radix-tree-nodes|idmp-\w+|[pi]ids-\w+)', \d+, "
+NOT_IN_XINFO = r"'(radix-tree-nodes|idmp-\w+|[pi]ids-\w+)', \d+, |'nacked-count', 0, "
 READS = {"string": ["GET {}"], "list": ["LRANGE {} 0 -1"], "set": ["SMEMBERS {}"],
          "zset": ["ZRANGE {} 0 -1 WITHSCORES"], "stream": ["XINFO STREAM {} FULL COUNT 0"],
          "hash": ["HGETALL {}", "HPEXPIRETIME {} FIELDS 3 m1 m2 m3"],

@@ -95,6 +95,8 @@ void remember_sent(CommandContext& c, const KeyRef& key, std::string_view produc
 
 void xcfgset_command(CommandContext& c) {
   constexpr int64_t kMostSeconds = 86400, kMostEntries = 10000;
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
+  if (stream.answered) return;
   int64_t seconds = 0, entries = 0;  // not given
   for (size_t i = 2; i < c.argc(); i += 2) {
     const bool duration = c.is(i, "IDMP-DURATION");
@@ -109,8 +111,6 @@ void xcfgset_command(CommandContext& c) {
     }
   }
   if (seconds == 0 && entries == 0) return c.fail("ERR At least one parameter must be specified");
-  const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
-  if (stream.answered) return;
   const StreamGroup* producers = Stream::of(*stream.object).producers();
   StreamId limits{kProducersDuration, kProducersMaxSize};
   if (producers != nullptr) limits = producers->last_id;
