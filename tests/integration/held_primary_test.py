@@ -24,9 +24,10 @@ def prepare(c, seconds):
     return [command] * int(seconds / min(took() for _ in range(20)))
 
 
-def send_transaction(c, commands):
+def send_transaction(c, commands, before_exec=lambda: None):
     for command in [("MULTI",), *commands]:
         c(*command)
+    before_exec()
     c.send("EXEC")
 
 
@@ -35,6 +36,7 @@ def check_blamed(c):
     check(BLAMED in reply, reply[:200])
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("first", ["{a}count", "{b}count"], ids=["one_shard", "two_shards"])
 def test_in_a_cluster(first):
     with Cluster(*SETTINGS, "cluster.busy_timeout_ms=2000", coordinators=1, gateways=1,
@@ -42,7 +44,15 @@ def test_in_a_cluster(first):
             cluster.client("g1", timeout=60) as c, cluster.client("g1", timeout=60) as other:
         cluster.whole()
         cluster.healthy()
-        send_transaction(c, [("INCR", first), *prepare(c, 20)])
+        commands = prepare(c, 40)
+
+        def compute_briefly():
+            """The node says that it is busy then too, but that is not when the hold begins."""
+            send_transaction(other, commands[:len(commands) // 300])
+            other.read()
+            time.sleep(0.5)
+
+        send_transaction(c, [("INCR", first), *commands], compute_briefly)
         check_equal(other("INCR", "{a}other"), 1)
         check_blamed(c)
         check_equal([c("GET", first), c("GET", "{a}other")], [None, b"1"])
@@ -51,6 +61,7 @@ def test_in_a_cluster(first):
             cluster.servers[name].kill()
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("inside", [True, False], ids=["primarys_gateway", "lone_gateway"])
 def test_in_a_group(inside):
     limit = f"cluster.busy_timeout_ms={2000 if inside else 6500}"

@@ -75,6 +75,8 @@ void HeldNodes::look(int64_t now_ns, bool told) {
     const bool is_held = told ? silence.busy_ns - silence.since_ns >= limit_ns() * 3 / 4
                               : silence.reached && now_ns - silence.since_ns >= limit_ns();
     if (!is_held) continue;
+    // The first of its words may be about other work, which it did just before.
+    if (told) silence.since_ns = std::max(silence.since_ns, silence.busy_ns - limit_ns());
     blame([&held = address](const Backend& backend) { return backend.address() == held; },
           silence.since_ns, told || limit_ns() >= frozen_ns);
   }
