@@ -37,28 +37,28 @@ Shard* Admission::find_full_log(uint64_t client, const Route& route, bool grows)
   return found == shards_.all().end() ? nullptr : *found;
 }
 
-void Admission::enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard) {
-  HF_ASSERT((wait == Wait::kLog) == (shard != nullptr));
+void Admission::enter(uint64_t client, int64_t since_ns, BlockReason wait, Shard* shard) {
+  HF_ASSERT(waits_in_line(wait) && (wait == BlockReason::kLog) == (shard != nullptr));
   auto line = std::ranges::find_if(
       lines_, [&](const Line& each) { return each.wait == wait && each.shard == shard; });
   if (line == lines_.end()) line = lines_.insert(line, {wait, shard});
   line->clients.emplace(since_ns, client);
-  has_full_ = has_full_ || wait == Wait::kLog;
+  has_full_ = has_full_ || wait == BlockReason::kLog;
   awaited_[static_cast<size_t>(wait)] = true;
 }
 
 // Writers stay in their shard's line while memory is short, or all would move to the next line.
 bool Admission::is_open(const Line& line) const {
-  if (line.wait == Wait::kTurn) return true;
-  if (line.wait == Wait::kRoom) return !memory_.makes_room();
-  if (line.wait == Wait::kReaders) return !clients_.lacks_room_for_replies();
-  if (line.wait == Wait::kLog && !line.shard->serves()) return true;
+  if (line.wait == BlockReason::kTurn) return true;
+  if (line.wait == BlockReason::kRoom) return !memory_.makes_room();
+  if (line.wait == BlockReason::kReaders) return !clients_.lacks_room_for_replies();
+  if (line.wait == BlockReason::kLog && !line.shard->serves()) return true;
   return !memory_.holds_up_writes() &&
-         (line.wait == Wait::kMemory || !(is_paused(*line.shard) || is_full(*line.shard)));
+         (line.wait == BlockReason::kMemory || !(is_paused(*line.shard) || is_full(*line.shard)));
 }
 
 void Admission::run_first(Line& line) {
-  const Wait wait = line.wait;
+  const BlockReason wait = line.wait;
   const uint64_t client = line.clients.extract(line.clients.begin()).value().second;
   if (line.clients.empty()) {
     awaited_[static_cast<size_t>(wait)] = false;
@@ -87,13 +87,14 @@ void Admission::admit() {
 }
 
 void Admission::admit_while_busy() {
-  while (is_awaited(Wait::kTurn)) run_first(*std::ranges::find(lines_, Wait::kTurn, &Line::wait));
+  while (is_awaited(BlockReason::kTurn))
+    run_first(*std::ranges::find(lines_, BlockReason::kTurn, &Line::wait));
 }
 
 void Admission::turn_end() {
   spent_ns_ = 0;
   look();
-  clients_.look_at_replies(is_awaited(Wait::kReaders));
+  clients_.look_at_replies(is_awaited(BlockReason::kReaders));
   const auto opens = [this](const Line& line) { return is_open(line); };
   if (std::ranges::any_of(lines_, opens)) reactor_.post([] {});
 }
@@ -111,7 +112,7 @@ void Admission::look() {
   share_bytes_ = backlog_bytes_ / std::clamp<uint64_t>(served, 2, 16);
   if (!std::exchange(was_paused_, !paused_.empty()) && was_paused_) ++stats_.writes_paused;
   has_full_ = was_paused_ || shards_.any([this](const Shard& shard) { return is_full(shard); }) ||
-              std::ranges::find(lines_, Wait::kLog, &Line::wait) != lines_.end();
+              std::ranges::find(lines_, BlockReason::kLog, &Line::wait) != lines_.end();
 }
 
 }  // namespace holdfast

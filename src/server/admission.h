@@ -24,6 +24,7 @@
 #include "replica/shards.h"
 #include "resp/protocol/errors.h"
 #include "server/memory_limit.h"
+#include "server/request/request.h"
 #include "server/route.h"
 
 namespace holdfast {
@@ -32,12 +33,9 @@ inline constexpr uint32_t kNeedsRoom = kDenyOom | kFillsDevice;
 
 class Admission {
  public:
-  // kLog: of one shard. kMemory: for writes. kRoom: for values that are to be read.
-  // kReaders: for a large reply (resp/unread_replies.h).
-  enum class Wait : uint8_t { kTurn, kLog, kMemory, kRoom, kReaders };
   struct Host {
     // Runs the client's requests now, if it still waits for that.
-    std::function<void(uint64_t client, Wait wait)> run;
+    std::function<void(uint64_t client, BlockReason wait)> run;
     // Adds the shards whose devices can take no more.
     std::function<void(std::vector<Shard*>*)> add_busy;
   };
@@ -55,7 +53,8 @@ class Admission {
 
   // Whether the client's next request has to wait for another turn. `spent_ns`: on those before it.
   bool turn_is_over(uint64_t client, int64_t spent_ns) const {
-    return spent_ns_ + spent_ns > kTurnNs || (is_awaited(Wait::kTurn) && client != admitted_);
+    return spent_ns_ + spent_ns > kTurnNs ||
+           (is_awaited(BlockReason::kTurn) && client != admitted_);
   }
   void spent(int64_t ns) { spent_ns_ += ns; }
   // The shard for whose log a command that may write has to wait, or null. `grows`: it is refused
@@ -67,15 +66,16 @@ class Admission {
   }
   // Whether a command that may add data has to wait.
   bool lacks_memory(uint64_t client) const {
-    return memory_.holds_up_writes() || (is_awaited(Wait::kMemory) && client != admitted_);
+    return memory_.holds_up_writes() || (is_awaited(BlockReason::kMemory) && client != admitted_);
   }
-  bool is_awaited(Wait wait) const { return awaited_[static_cast<size_t>(wait)]; }
+  bool is_awaited(BlockReason wait) const { return awaited_[static_cast<size_t>(wait)]; }
   // Whether a large reply has to wait, and a quicker test of whether it may have to.
   bool lacks_readers(uint64_t client) const {
-    return (is_awaited(Wait::kReaders) && client != admitted_) || clients_.lacks_room_for_replies();
+    return (is_awaited(BlockReason::kReaders) && client != admitted_) ||
+           clients_.lacks_room_for_replies();
   }
   bool may_lack_readers() const {
-    return is_awaited(Wait::kReaders) || clients_.unread().is_full();
+    return is_awaited(BlockReason::kReaders) || clients_.unread().is_full();
   }
   // Why a command with these flags is refused for lack of room; empty if it is not. All ways to run
   // a command ask here. A caller that must not be stopped leaves out the flags of kNeedsRoom.
@@ -88,7 +88,7 @@ class Admission {
     return shard->engine().removed() ? errors::kStoreRemoved : std::string_view();
   }
   // The client is blocked, with a request that was read at `since_ns`.
-  void enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard = nullptr);
+  void enter(uint64_t client, int64_t since_ns, BlockReason wait, Shard* shard = nullptr);
 
   // Before the entries of the turn are submitted, and after that.
   void admit();
@@ -101,7 +101,7 @@ class Admission {
   static constexpr uint64_t kLooks = 512;  // A turn may add one part in so many without a look.
 
   struct Line {
-    Wait wait;
+    BlockReason wait;
     Shard* shard;
     std::set<std::pair<int64_t, uint64_t>> clients = {};  // by the age of their requests
   };
@@ -125,8 +125,9 @@ class Admission {
   uint64_t share_bytes_ = backlog_bytes_ / 2;
   bool has_full_ = false;  // Some shard is paused or full, or has a line.
   bool was_paused_ = false;
-  std::array<bool, 5> awaited_ = {};  // There is a line for that Wait, other than kLog.
-  uint64_t admitted_ = 0;             // the client that is being run
+  // There is a line for that reason, other than kLog.
+  std::array<bool, static_cast<size_t>(BlockReason::kReaders) + 1> awaited_ = {};
+  uint64_t admitted_ = 0;  // the client that is being run
   int64_t spent_ns_ = 0;
 };
 

@@ -218,7 +218,7 @@ void Server::serve_ready_keys() {
 }
 
 Admission::Host Server::admission_host() {
-  const auto run = [this](uint64_t id, Admission::Wait wait) {
+  const auto run = [this](uint64_t id, BlockReason wait) {
     if (Session* waiter = session(id)) waiter->go_on(wait);
   };
   const auto add_busy = [this](std::vector<Shard*>* busy) {

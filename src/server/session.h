@@ -38,31 +38,6 @@ class GatewayLink;
 class RequestGroup;
 class Server;
 
-enum class BlockReason : uint8_t {
-  kNone,
-  // The request stays in the buffer, and waits for:
-  kPause,  // the end of CLIENT PAUSE
-  kLease,  // the primary to be sure that it is one
-  kMove,   // the new owner of its slot
-  kLock,   // keys that a transaction over shards has locked
-  kTurn,   // this and the next four: see Admission::Wait
-  kLog,
-  kMemory,
-  kRoom,
-  kReaders,
-  kData,    // its Preparation
-  kRepeat,  // its next slice of time
-  kShards,  // its other shards
-  // The command has run, and its reply waits for:
-  kSleep,  // something that no client can cut short
-  kSave,   // a checkpoint, or the end of the server
-  // CLIENT UNBLOCK can end the wait for:
-  kKeys,   // keys that have what it wants
-  kWait,   // copies, or the records of a device
-  kMap,    // a newer map of the cluster
-  kAwait,  // see awaiters.h
-};
-
 class Session final : public FrontClient, public CallOrigin {
  public:
   Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn);
@@ -142,7 +117,7 @@ class Session final : public FrontClient, public CallOrigin {
   std::function<void()> waker() override;
   Preparation& preparation() override;
   // Runs its requests now, if it is blocked for that.
-  void go_on(Admission::Wait wait);
+  void go_on(BlockReason reason);
   // The newest entry of the shard that anything of this session has seen.
   Seq rests_on(const Shard& shard) const;
   // Runs the command that waits for keys again, with an entry of its own.

@@ -148,7 +148,7 @@ class Finder {
     constexpr size_t kShownKeyBytes = 64;
     const auto clients = largest_clients(
         {&server_.front().clients(), server_.hooks().gateway_clients}, server_.memory().bytes(),
-        server_.hooks().used_bytes(), server_.admission().is_awaited(Admission::Wait::kReaders));
+        server_.hooks().used_bytes(), server_.admission().is_awaited(BlockReason::kReaders));
     if (clients) add(clients->name, clients->text);
     if (!server_.memory().out_of_memory()) return;
     if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {

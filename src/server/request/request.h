@@ -22,6 +22,36 @@ class CrossShardRequest;
 class Preparation;
 class Shard;
 
+enum class BlockReason : uint8_t {
+  kNone,
+  // The request stays in the buffer, and waits for:
+  kPause,    // the end of CLIENT PAUSE
+  kLease,    // the primary to be sure that it is one
+  kMove,     // the new owner of its slot
+  kLock,     // keys that a transaction over shards has locked
+  kTurn,     // a later turn
+  kLog,      // room in the log of one shard
+  kMemory,   // memory for its writes
+  kRoom,     // memory for the values that it has to read
+  kReaders,  // room for its large reply (resp/unread_replies.h)
+  kData,     // its Preparation
+  kRepeat,   // its next slice of time
+  kShards,   // its other shards
+  // The command has run, and its reply waits for:
+  kSleep,  // something that no client can cut short
+  kSave,   // a checkpoint, or the end of the server
+  // CLIENT UNBLOCK can end the wait for:
+  kKeys,   // keys that have what it wants
+  kWait,   // copies, or the records of a device
+  kMap,    // a newer map of the cluster
+  kAwait,  // see awaiters.h
+};
+
+// Whether those who wait for this stand in a line of Admission.
+inline bool waits_in_line(BlockReason reason) {
+  return reason >= BlockReason::kTurn && reason <= BlockReason::kReaders;
+}
+
 // What a command has done so far, while it pauses (CommandContext::repeat).
 struct CallProgress {
   virtual ~CallProgress() = default;

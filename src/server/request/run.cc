@@ -33,10 +33,6 @@ constexpr bool kChecksPlain = false;
 constexpr bool kChecksPlain = true;
 #endif
 
-// By Admission::Wait.
-constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
-                                     BlockReason::kRoom, BlockReason::kReaders};
-
 // TAG and its like have no reply, and belong to the command behind them.
 bool is_prefix(const Command* named, std::span<const std::string_view> args) {
   const Command* command = named == nullptr ? nullptr : named->called(args);
@@ -334,20 +330,17 @@ void Session::wait_for(BlockReason reason) {
   }
   block(reason, reason == BlockReason::kLock ? kLookAgainMs : 0);
   if (reason == BlockReason::kLock) server_.wait_for_locks(*this);
-  if (const auto* wait = std::ranges::find(kAdmitted, reason); wait != std::end(kAdmitted)) {
-    // A reply may pass larger ones that came a little earlier, by a second for each megabyte.
-    const uint64_t later_us = reason == BlockReason::kReaders
-                                  ? std::min<uint64_t>(request.large_reply_bytes, 10 << 20)
-                                  : 0;
-    server_.admission().enter(id(), request.came_ns + 1000 * static_cast<int64_t>(later_us),
-                              static_cast<Admission::Wait>(wait - kAdmitted),
-                              reason == BlockReason::kLog ? full_log_ : nullptr);
-  }
+  if (!waits_in_line(reason)) return;
+  // A reply may pass larger ones that came a little earlier, by a second for each megabyte.
+  const uint64_t later_us =
+      reason == BlockReason::kReaders ? std::min<uint64_t>(request.large_reply_bytes, 10 << 20) : 0;
+  server_.admission().enter(id(), request.came_ns + 1000 * static_cast<int64_t>(later_us), reason,
+                            reason == BlockReason::kLog ? full_log_ : nullptr);
 }
 
 // Reading stays switched off while the requests run, because the session may well be blocked again.
-void Session::go_on(Admission::Wait wait) {
-  if (block_reason_ != kAdmitted[static_cast<size_t>(wait)]) return;
+void Session::go_on(BlockReason reason) {
+  if (block_reason_ != reason) return;
   end_waiting();
   process_buffered();
 }
@@ -355,7 +348,7 @@ void Session::go_on(Admission::Wait wait) {
 // What waits for room must not take more of it: the rest stays with the client.
 bool Session::has_room() const {
   if (source != nullptr && block_reason_ == BlockReason::kData) return false;
-  return !blocked() || std::ranges::find(kAdmitted, block_reason_) == std::end(kAdmitted);
+  return !waits_in_line(block_reason_);
 }
 
 }  // namespace holdfast
