@@ -91,9 +91,7 @@ void dry_run(CommandContext& c) {
   if (user == nullptr) return c.fail("ERR User '" + std::string(c.args[2]) + "' not found");
   const std::span<const std::string_view> call = c.args.subspan(3);
   const Command* command = c.server.commands().find(call[0]);
-  if (command != nullptr && !command->subcommands.empty() && call.size() > 1) {
-    command = command->subcommand(call[1]);
-  }
+  if (command != nullptr) command = command->called(call);
   if (command == nullptr) return c.fail("ERR Command '" + std::string(call[0]) + "' not found");
   if (!command->arity_ok(call.size())) {
     return c.fail(errors::wrong_arity(command->full_name));

@@ -107,14 +107,11 @@ void import_source(CommandContext& c) {
 }
 
 void pause(Call& c) {
-  bool writes_only = false;
-  if (c.argc() == 4) {
-    writes_only = c.is(3, "WRITE");
-    if (!writes_only && !c.is(3, "ALL")) {
-      return c.fail("ERR CLIENT PAUSE mode must be WRITE or ALL");
-    }
-  }
   if (c.argc() > 4) return fail_subcommand(c);
+  const bool writes_only = c.is(3, "WRITE");
+  if (c.argc() == 4 && !writes_only && !c.is(3, "ALL")) {
+    return c.fail("ERR CLIENT PAUSE mode must be WRITE or ALL");
+  }
   int64_t timeout_ms;
   if (!timeout_argument(c, 2, &timeout_ms)) return;
   c.client.front.begin_pause(c.now_ms, timeout_ms, writes_only);
@@ -127,13 +124,10 @@ void unpause(Call& c) {
 }
 
 void unblock(CommandContext& c) {
-  bool with_error = false;
   if (c.argc() > 4) return fail_subcommand(c);
-  if (c.argc() == 4) {
-    with_error = c.is(3, "ERROR");
-    if (!with_error && !c.is(3, "TIMEOUT")) {
-      return c.fail("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-    }
+  const bool with_error = c.is(3, "ERROR");
+  if (c.argc() == 4 && !with_error && !c.is(3, "TIMEOUT")) {
+    return c.fail("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   }
   int64_t client_id;
   if (!c.integer(2, &client_id)) return;

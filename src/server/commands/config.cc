@@ -33,11 +33,6 @@ void config_get(Call& c) {
   }
 }
 
-void refuse_setting(CommandContext& c, std::string_view name, std::string_view reason) {
-  c.fail("ERR CONFIG SET failed (possibly related to argument '" + std::string(name) + "') - " +
-         std::string(reason));
-}
-
 // One pair of CONFIG SET, by what it names; both are null for what needs no change.
 struct ConfigChange {
   const OptionSpec* option = nullptr;
@@ -91,8 +86,7 @@ bool find_change(CommandContext& c, size_t i, ConfigChange* found) {
       reason = "can't set immutable config";
     }
   }
-  if (!reason.empty()) refuse_setting(c, found->name, reason);
-  return reason.empty();
+  return reason.empty() || refuse(c, setting_refusal(found->name, reason));
 }
 
 void tell_without_effect(const RedisSetting& setting) {
@@ -142,17 +136,12 @@ bool change_group(CommandContext& c, const Changes& changes, const Options& chan
         "this server is in no group; to found one, set cluster.replication to raft, cluster.node "
         "and cluster.members in one command";
   }
-  if (!reason.empty()) refuse_setting(c, regroups->name, reason);
-  return reason.empty();
+  return reason.empty() || refuse(c, setting_refusal(regroups->name, reason));
 }
 
 // Tries all changes on `changed`. They are named rightly before the first is tried, as in Redis.
 // False when an error was replied.
 bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
-  const auto refused = [&c](std::string_view name, std::string_view reason) {
-    refuse_setting(c, name, reason);
-    return false;
-  };
   if (c.argc() % 2 != 0) return refuse(c);
   for (size_t i = 2; i < c.argc(); i += 2) {
     ConfigChange change;
@@ -161,16 +150,18 @@ bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
     const auto same = [&change](const ConfigChange& other) {
       return other.option == change.option && other.setting == change.setting;
     };
-    if (std::ranges::any_of(*changes, same)) return refused(change.name, "duplicate parameter");
+    if (std::ranges::any_of(*changes, same)) {
+      return refuse(c, setting_refusal(change.name, "duplicate parameter"));
+    }
     changes->push_back(change);
   }
   for (const auto& [option, setting, name, value] : *changes) {
     if (option != nullptr && !option->set(*changed, value).ok()) {
-      return refused(name, redis_refusal(*option, value));
+      return refuse(c, setting_refusal(name, redis_refusal(*option, value)));
     }
     if (setting == nullptr) continue;
     const Status kept = keep_redis_setting(*setting, *changed, value);
-    if (!kept.ok()) return refused(name, kept.message());
+    if (!kept.ok()) return refuse(c, setting_refusal(name, kept.message()));
   }
   return true;
 }
@@ -183,9 +174,9 @@ void config_set(CommandContext& c) {
   const ConfigChange* secures = find_of(changes, is_secured);
   const auto& change_tls = c.server.hooks().change_tls;
   if (secures != nullptr) {
-    if (!change_tls) return refuse_setting(c, secures->name, "can't set immutable config");
+    if (!change_tls) return c.fail(setting_refusal(secures->name, "can't set immutable config"));
     const Status done = change_tls(changed.tls);
-    if (!done.ok()) return refuse_setting(c, secures->name, done.message());
+    if (!done.ok()) return c.fail(setting_refusal(secures->name, done.message()));
   }
   std::swap(c.server.options(), changed);
   if (const ConfigChange* moves = find_of(changes, is_address)) {
@@ -194,7 +185,7 @@ void config_set(CommandContext& c) {
       std::swap(c.server.options(), changed);
       if (change_tls) (void)change_tls(c.options().tls);
       (void)c.server.front().clients().listen_again();
-      return refuse_setting(c, moves->name, "Unable to listen there: " + listens.message());
+      return c.fail(setting_refusal(moves->name, "Unable to listen there: " + listens.message()));
     }
   }
   for (const auto& [option, setting, name, value] : changes) {
@@ -208,8 +199,7 @@ void config_set(CommandContext& c) {
 
 void rewrite_command(CommandContext& c) {
   if (!c.server.hooks().rewrite || c.options().config_file.empty()) {
-    c.fail("ERR The server is running without a config file");
-    return;
+    return c.fail("ERR The server is running without a config file");
   }
   if (!keeps_shared_users(c) || !keeps_shared_settings(c)) return;
   const Access& access = c.server.front().access();
@@ -220,11 +210,8 @@ void rewrite_command(CommandContext& c) {
     return c.fail("ERR " + why);
   }
   const Status status = c.server.hooks().rewrite(options);
-  if (status.ok()) {
-    c.reply.ok();
-  } else {
-    c.fail("ERR Rewriting config file: " + status.message());
-  }
+  if (!status.ok()) return c.fail("ERR Rewriting config file: " + status.message());
+  c.reply.ok();
 }
 
 void resetstat_command(Call& c) {
@@ -256,6 +243,11 @@ constexpr CommandSpec kConfigCommands[] = {
 };
 
 }  // namespace
+
+std::string setting_refusal(std::string_view name, std::string_view reason) {
+  return "ERR CONFIG SET failed (possibly related to argument '" + std::string(name) + "') - " +
+         std::string(reason);
+}
 
 // As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
 std::map<std::string, std::string, std::less<>> config_values(

@@ -16,6 +16,8 @@ namespace holdfast {
 // What CONFIG GET finds for these patterns.
 std::map<std::string, std::string, std::less<>> config_values(
     const Options& options, const SharedState& shared, std::span<const std::string_view> patterns);
+// The error of a CONFIG SET that fails at this name.
+std::string setting_refusal(std::string_view name, std::string_view reason);
 // Checks the CONFIG SET in `c.args`, and gives what it sets by the names of SharedState::settings.
 // False, and the error is replied, if something is wrong.
 bool check_config_set(CommandContext& c, SharedState::Entries* settings);

@@ -8,6 +8,7 @@
 #include "options/option_kinds.h"
 #include "options/option_lists.h"
 #include "replica/shard.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/copies.h"
@@ -48,14 +49,11 @@ std::vector<Shard*> wanted_shards(CommandContext& c) {
 bool may_be_followed(CommandContext& c) {
   if (session_of(c).follower != nullptr && session_of(c).follower->begun())
     return false;  // as Redis does
-  if (!c.may_block()) {
-    c.fail("ERR " + c.command.full_name + " is not allowed here");
-  } else if (wanted_shards(c).empty() || c.server.source().has_part_of_copy()) {
-    c.fail("NOMASTERLINK this server has no data to send now: replicate the primary");
-  } else {
-    return true;
+  if (!c.may_block()) return refuse(c, "ERR " + c.command.full_name + " is not allowed here");
+  if (wanted_shards(c).empty() || c.server.source().has_part_of_copy()) {
+    return refuse(c, "NOMASTERLINK this server has no data to send now: replicate the primary");
   }
-  return false;
+  return true;
 }
 
 void copy_to(CommandContext& c) {
@@ -73,8 +71,7 @@ bool take_filter(CommandContext& c, std::string_view words, FollowerTerms* terms
   for (const std::string_view word : kinds::split_words(words)) {
     terms->functions = equals_ignoring_case(word, "functions");
     if (terms->functions) continue;
-    c.fail("ERR Unsupported rdb-filter-only option: " + std::string(word));
-    return false;
+    return refuse(c, "ERR Unsupported rdb-filter-only option: " + std::string(word));
   }
   return true;
 }
@@ -102,19 +99,17 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   } else if (c.is(i, "shard")) {
     is_number = parse_number(value, &terms->shard.emplace()) == std::errc();
   } else if (c.is(i, "behind")) {
-    if (parse_position(value, &terms->behind.emplace())) return true;
-    c.fail("ERR an entry is EPOCH:SEQ:CRC");
-    return false;
+    if (!parse_position(value, &terms->behind.emplace())) {
+      return refuse(c, "ERR an entry is EPOCH:SEQ:CRC");
+    }
   } else if (c.is(i, "version")) {  // Only Valkey sends it, as in "9.1.0".
     int major = 0;
     (void)parse_number(value.substr(0, value.find('.')), &major);
     terms->valkey_9 = major >= 9;
   } else {
-    c.fail("ERR Unrecognized REPLCONF option: " + std::string(c.args[i]));
-    return false;
+    return refuse(c, "ERR Unrecognized REPLCONF option: " + std::string(c.args[i]));
   }
-  if (!is_number) c.fail(errors::kNotInteger);
-  return is_number;
+  return is_number || refuse(c, errors::kNotInteger);
 }
 
 // What it says before, and while it follows.
@@ -235,10 +230,7 @@ bool parse_failover(CommandContext& c, FailoverArguments* into) {
       plan.forced = true;
     } else if (c.is(i, "TIMEOUT") && more >= 1) {
       if (!c.integer(++i, &plan.timeout_ms)) return false;
-      if (plan.timeout_ms <= 0) {
-        c.fail("ERR FAILOVER timeout must be greater than 0");
-        return false;
-      }
+      if (plan.timeout_ms <= 0) return refuse(c, "ERR FAILOVER timeout must be greater than 0");
     } else if (c.is(i, "TO") && more >= 2 && plan.host.empty()) {
       plan.host = c.args[i + 1];
       int64_t port = 0;
@@ -246,13 +238,12 @@ bool parse_failover(CommandContext& c, FailoverArguments* into) {
       plan.port = static_cast<uint16_t>(port);
       i += 2;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   if (plan.forced && (plan.timeout_ms == 0 || plan.host.empty())) {
-    c.fail("ERR FAILOVER with force option requires both a timeout and target HOST and IP.");
-    return false;
+    return refuse(c,
+                  "ERR FAILOVER with force option requires both a timeout and target HOST and IP.");
   }
   return true;
 }

@@ -53,10 +53,8 @@ void gateway_meet(CommandContext& c) {
   // A gateway needs this right just when no node can be asked for it.
   const std::string_view words[] = {"GATEWAY", "ACCEPT", "0"};
   const AclUser& user = c.server.front().access().acl().default_user();
-  for (const auto& command : c.server.front().clients().commands().find("gateway")->subcommands) {
-    if (command->full_name != "gateway|accept") continue;
-    node.default_may_accept = user.check(*command, words).allowed();
-  }
+  const Command& command = *c.server.commands().find(words[0])->called(words);
+  node.default_may_accept = user.check(command, words).allowed();
   c.reply.simple(node.encode());
 }
 

@@ -3,6 +3,7 @@
 //
 // Every shard keeps libraries of its own, which its replicas have too; a call uses those of the
 // shard of its keys. Changes are made to all that serve here, or to none.
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -189,15 +190,14 @@ void reply_library(CommandContext& c, const Library& library, bool with_code) {
 }
 
 void function_list(CommandContext& c) {
-  bool with_code = false, has_pattern = false;
-  std::string_view pattern;
+  bool with_code = false;
+  std::optional<std::string_view> pattern;
   for (size_t i = 2; i < c.argc(); ++i) {
     if (!with_code && c.is(i, "WITHCODE")) {
       with_code = true;
-    } else if (!has_pattern && c.is(i, "LIBRARYNAME")) {
+    } else if (!pattern && c.is(i, "LIBRARYNAME")) {
       if (++i == c.argc()) return c.fail("ERR library name argument was not given");
       pattern = c.args[i];
-      has_pattern = true;
     } else {
       return c.fail("ERR Unknown argument " + std::string(c.args[i]));
     }
@@ -206,7 +206,7 @@ void function_list(CommandContext& c) {
   if (const std::string error = functions.compile_missing(); !error.empty()) return c.fail(error);
   std::vector<const Library*> shown;
   for (const auto& [name, library] : functions.libraries()) {
-    if (!has_pattern || glob_match(pattern, name, GlobCase::kIgnore)) shown.push_back(&library);
+    if (!pattern || glob_match(*pattern, name, GlobCase::kIgnore)) shown.push_back(&library);
   }
   c.reply.array(shown.size());
   for (const Library* library : shown) reply_library(c, *library, with_code);
@@ -277,20 +277,13 @@ bool compile_all(const std::vector<std::string>& codes, Policy policy, Compiled*
 }
 
 void restore(CommandContext& c) {
-  if (c.argc() > 4) {
-    return c.fail("ERR unknown subcommand or wrong number of arguments for '" +
-                  std::string(c.args[1]) + "'. Try FUNCTION HELP.");
-  }
+  if (c.argc() > 4) return fail_subcommand(c);
   Policy policy = Policy::kAppend;
-  if (c.argc() == 4) {
-    if (c.is(3, "REPLACE")) {
-      policy = Policy::kReplace;
-    } else if (c.is(3, "FLUSH")) {
-      policy = Policy::kFlush;
-    } else if (!c.is(3, "APPEND")) {
-      return c.fail(
-          "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
-    }
+  if (c.is(3, "REPLACE")) policy = Policy::kReplace;
+  if (c.is(3, "FLUSH")) policy = Policy::kFlush;
+  if (c.argc() == 4 && policy == Policy::kAppend && !c.is(3, "APPEND")) {
+    return c.fail(
+        "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
   }
   if (!dump_is_intact(c.args[2])) return c.fail("ERR DUMP payload version or checksum are wrong");
   std::vector<std::string> codes;

@@ -7,6 +7,7 @@
 #include "resp/call.h"
 #include "resp/command_table.h"
 #include "resp/syntax.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "store/glob.h"
 
@@ -252,19 +253,13 @@ bool keys_of(Call& c, std::vector<FoundKey>* keys) {
   const std::span<const std::string_view> line = c.args.subspan(2);
   const Command* command = table(c).find(line[0]);
   if (command != nullptr) command = command->called(line);
-  if (command == nullptr) {
-    c.fail("ERR Invalid command specified");
-  } else if (!command->spec.keys[0].has_keys()) {
-    c.fail("ERR The command has no key arguments");
-  } else if (!command->arity_ok(line.size())) {
-    c.fail("ERR Invalid number of arguments specified for command");
-  } else if ((!find_keys(command->spec, line, keys) || keys->empty()) &&
-             !command->has(kNoMandatoryKeys)) {
-    c.fail("ERR Invalid arguments specified for command");
-  } else {
-    return true;
+  if (command == nullptr) return refuse(c, "ERR Invalid command specified");
+  if (!command->spec.keys[0].has_keys()) return refuse(c, "ERR The command has no key arguments");
+  if (!command->arity_ok(line.size())) {
+    return refuse(c, "ERR Invalid number of arguments specified for command");
   }
-  return false;
+  if (find_keys(command->spec, line, keys) && !keys->empty()) return true;
+  return command->has(kNoMandatoryKeys) || refuse(c, "ERR Invalid arguments specified for command");
 }
 
 void getkeys_command(Call& c) {

@@ -5,6 +5,7 @@
 
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
@@ -48,19 +49,15 @@ bool parse_migrate(CommandContext& c, MigrateCall* call) {
       call->keys = more;
       break;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   constexpr int64_t kDefaultMs = 1000;
   if (!c.integer(5, &terms.timeout_ms) || !c.integer(4, &terms.db)) return false;
   if (terms.timeout_ms <= 0) terms.timeout_ms = kDefaultMs;
   terms.target.host = c.args[1];
-  if (parse_number(c.args[2], &terms.target.port) == std::errc() && terms.target.port != 0) {
-    return true;
-  }
-  c.fail("ERR Invalid port");
-  return false;
+  const bool is_number = parse_number(c.args[2], &terms.target.port) == std::errc();
+  return (is_number && terms.target.port != 0) || refuse(c, "ERR Invalid port");
 }
 
 // It is as it was when it was sent; or it was due, and has gone.

@@ -5,6 +5,7 @@
 
 #include "resp/help.h"
 #include "script/scripts.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/script_run.h"
 #include "server/server.h"
@@ -17,13 +18,9 @@ bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys
   int64_t count;
   if (!c.integer(2, &count, no_number)) return false;
   if (count > static_cast<int64_t>(c.argc()) - 3) {
-    c.fail("ERR Number of keys can't be greater than number of args");
-    return false;
+    return refuse(c, "ERR Number of keys can't be greater than number of args");
   }
-  if (count < 0) {
-    c.fail("ERR Number of keys can't be negative");
-    return false;
-  }
+  if (count < 0) return refuse(c, "ERR Number of keys can't be negative");
   *keys = c.args.subspan(3, static_cast<size_t>(count));
   *args = c.args.subspan(3 + static_cast<size_t>(count));
   return true;

@@ -72,8 +72,7 @@ bool log_change(CommandContext& c, const SharedState& before, SharedState state)
   if (state.key.empty()) state.key = c.server.hooks().shared->new_key();
   const std::string encoded = state.encode();
   if (encoded.size() > SharedState::kMaxBytes) {
-    c.fail("ERR shared users and settings would take more than 1 MiB: delete some users");
-    return false;
+    return refuse(c, "ERR shared users and settings would take more than 1 MiB: delete some users");
   }
   c.emit(Effect::share(encoded));
   return true;
@@ -121,10 +120,7 @@ bool unshare_user(CommandContext& c, SharedState* state, const std::string& name
 bool share_file(CommandContext& c, SharedState* state) {
   Acl file(c.server.commands());
   const std::string error = c.server.front().access().read_acl_file(&file);
-  if (!error.empty()) {
-    c.fail("ERR " + error);
-    return false;
-  }
+  if (!error.empty()) return refuse(c, "ERR " + error);
   std::vector<std::string> known;
   for (const auto& [name, rules] : state->users) known.push_back(name);
   for (const auto& [name, user] : c.server.front().access().acl().users()) known.push_back(name);
@@ -173,8 +169,8 @@ void share_config(CommandContext& c) {
     } else if (option == nullptr || is_shareable(*option)) {
       state.settings[name] = value;
     } else {
-      return c.fail("ERR CONFIG SET failed (possibly related to argument '" + name +
-                    "') - each node has its own: send it to the node's resp.port");
+      return c.fail(
+          setting_refusal(name, "each node has its own: send it to the node's resp.port"));
     }
   }
   if (log_change(c, *before, std::move(state))) c.reply.ok();
@@ -186,8 +182,7 @@ bool may_drop_default(CommandContext& c) {
   const Access& access = c.server.front().access();
   Acl own(c.server.commands());
   if (const Status read = access.read_own_users(&own); !read.ok()) {
-    c.fail("ERR " + read.message());
-    return false;
+    return refuse(c, "ERR " + read.message());
   }
   if (!own.default_is_open() || access.acl().default_is_open()) return true;
   c.fail(

@@ -6,24 +6,24 @@
 #include <vector>
 
 #include "resp/front.h"
+#include "server/commands/arguments.h"
 
 namespace holdfast {
 namespace {
 
 // One option at *i, which is moved to its last word; false when an error was replied.
-bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options) {
+bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options,
+                           std::vector<std::string_view>* prefixes) {
   const bool has_value = *i + 1 < c.argc();
   if (c.is(*i, "redirect") && has_value) {
     ++*i;
     int64_t id;
     if (options->redirect != 0) {
-      c.fail("ERR A client can only redirect to a single other client");
-      return false;
+      return refuse(c, "ERR A client can only redirect to a single other client");
     }
     if (!c.integer(*i, &id)) return false;
     if (id <= 0 || !c.client.can_redirect_to(static_cast<uint64_t>(id))) {
-      c.fail("ERR The client ID you want redirect to does not exist");
-      return false;
+      return refuse(c, "ERR The client ID you want redirect to does not exist");
     }
     options->redirect = static_cast<uint64_t>(id);
   } else if (c.is(*i, "bcast")) {
@@ -37,10 +37,9 @@ bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options) {
   } else if (c.is(*i, "push") && c.client.settings.name == kGatewayName) {
     options->pushes = true;
   } else if (c.is(*i, "prefix") && has_value) {
-    ++*i;  // read by parse_prefixes(), when it is known that they make sense
+    prefixes->push_back(c.args[++*i]);
   } else {
-    c.fail();
-    return false;
+    return refuse(c);
   }
   return true;
 }
@@ -101,17 +100,10 @@ bool check_tracking_options(Call& c, const ClientTracking& options, bool has_pre
         "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and "
         "then re-enabling it with a different mode.";
   }
-  if (error.empty()) return true;
-  c.fail(error);
-  return false;
+  return error.empty() || refuse(c, error);
 }
 
-void turn_on(Call& c, ClientTracking& options) {
-  std::vector<std::string_view> prefixes;
-  for (size_t i = 3; i < c.argc(); ++i) {
-    if (c.is(i, "redirect")) ++i;
-    if (c.is(i, "prefix")) prefixes.push_back(c.args[++i]);
-  }
+void turn_on(Call& c, ClientTracking& options, const std::vector<std::string_view>& prefixes) {
   if (!check_tracking_options(c, options, !prefixes.empty()) || !check_prefixes(c, prefixes))
     return;
   options.prefixes.insert(prefixes.begin(), prefixes.end());
@@ -124,10 +116,11 @@ void turn_on(Call& c, ClientTracking& options) {
 
 void client_tracking(Call& c) {
   ClientTracking options;
+  std::vector<std::string_view> prefixes;
   for (size_t i = 3; i < c.argc(); ++i) {
-    if (!parse_tracking_option(c, &i, &options)) return;
+    if (!parse_tracking_option(c, &i, &options, &prefixes)) return;
   }
-  if (c.is(2, "on")) return turn_on(c, options);
+  if (c.is(2, "on")) return turn_on(c, options, prefixes);
   if (!c.is(2, "off")) return c.fail();
   c.client.front.tracking().disable(c.client);
   c.reply.ok();

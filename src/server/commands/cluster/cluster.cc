@@ -8,6 +8,7 @@
 #include "resp/facts.h"
 #include "resp/help.h"
 #include "server/cluster_replies.h"
+#include "server/commands/arguments.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/cluster/slot_stats.h"
 #include "server/commands/families.h"
@@ -120,14 +121,7 @@ void keyslot(CommandContext& c) {
 }
 
 bool slot_argument(CommandContext& c, size_t i, SlotId* slot) {
-  int64_t number = 0;
-  if (!c.integer(i, &number)) return false;
-  if (number < 0 || number >= kSlotCount) {
-    c.fail("ERR Invalid slot");
-    return false;
-  }
-  *slot = static_cast<SlotId>(number);
-  return true;
+  return integer_within(c, i, 0, kSlotCount - 1, "ERR Invalid slot", slot);
 }
 
 // Null if this node shows no keys of the slot. Tools take a master's keys for a claim to their

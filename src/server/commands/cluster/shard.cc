@@ -1,11 +1,11 @@
 // SHARD: a command of our own: the group of replicas that this server is a member of, and what an
 // operator may ask of it. Every member answers SHARD INFO; the rest is the primary's.
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "replica/replica.h"
 #include "replica/required_format.h"
@@ -21,12 +21,6 @@
 
 namespace holdfast {
 namespace {
-
-bool parse_store(std::string_view text, StoreId* store) {
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, *store, 16);
-  return error == std::errc() && at == end;
-}
 
 // Null, and the error is replied, when this server hosts no shard.
 const ReplicaCore* group_core(CommandContext& c) {
@@ -209,7 +203,7 @@ void remove_member(CommandContext& c) {
   for (const Member& member : members_of_node(to.learners, node)) found.push_back(member);
   if (c.argc() == 4) {
     StoreId store = 0;
-    if (!parse_store(c.args[3], &store)) {
+    if (parse_number(c.args[3], &store, 16) != std::errc()) {
       return c.fail("ERR a store is named by hexadecimal digits, as SHARD INFO shows them");
     }
     std::erase_if(found, [store](const Member& member) { return member.store != store; });

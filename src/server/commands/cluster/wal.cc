@@ -15,6 +15,7 @@
 #include "replica/devices/wal_marks.h"
 #include "resp/facts.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/commands/cluster/device_orders.h"
 #include "server/commands/cluster/device_rows.h"
 #include "server/commands/families.h"
@@ -32,11 +33,8 @@ WalDevice* named_device(CommandContext& c) {
 // "FENCE number"; nothing: 0. False: there is an error.
 bool fence_option(CommandContext& c, size_t* i, uint64_t* fence) {
   *fence = 0;
-  if (*i >= c.argc() || !c.is(*i, "FENCE")) return true;
-  if (*i + 1 >= c.argc()) {
-    c.fail();
-    return false;
-  }
+  if (!c.is(*i, "FENCE")) return true;
+  if (*i + 1 >= c.argc()) return refuse(c);
   if (!c.number_from(*i + 1, 1, "ERR a fence is a number that WAL OPEN gave", fence)) return false;
   *i += 2;
   return true;
@@ -98,20 +96,16 @@ struct Append {
       if (!c.number_from(i + 1, 0, errors::kNotPositive, &after.emplace())) return false;
       i += 2;
     }
-    waits = i >= c.argc() || !c.is(i, "NOSYNC");
+    waits = !c.is(i, "NOSYNC");
     if (!waits) ++i;
-    if (i + 2 >= c.argc() || !c.is(i, "RECORDS")) {
-      c.fail();
-      return false;
-    }
+    if (i + 2 >= c.argc() || !c.is(i, "RECORDS")) return refuse(c);
     if (!c.number_from(i + 1, 1, "ERR RECORDS is how many follow", &count)) return false;
     records = c.args.subspan(i + 2);
     const bool fits = std::ranges::all_of(records, [](std::string_view record) {
       return record.size() <= WalDevice::kMostRecordBytes;
     });
-    if (count == records.size() && fits) return true;
-    c.fail(fits ? "ERR RECORDS is how many follow" : "ERR a record has at most 1000000 bytes");
-    return false;
+    if (!fits) return refuse(c, "ERR a record has at most 1000000 bytes");
+    return count == records.size() || refuse(c, "ERR RECORDS is how many follow");
   }
 
   // Empty: they may be appended. `comes`: not now; there will be room.
