@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "base/sha.h"
 #include "resp/client_line.h"
+#include "resp/facts.h"
 #include "resp/help.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
@@ -58,12 +59,10 @@ void delete_users(CommandContext& c) {
 }
 
 void reply_selector(CommandContext& c, const AclSelector& selector) {
-  c.reply.bulk("commands");
-  c.reply.bulk(selector.describe_commands());
-  c.reply.bulk("keys");
-  c.reply.bulk(selector.describe_keys());
-  c.reply.bulk("channels");
-  c.reply.bulk(selector.describe_channels());
+  const Facts facts{c.reply};
+  facts.text("commands", selector.describe_commands());
+  facts.text("keys", selector.describe_keys());
+  facts.text("channels", selector.describe_channels());
 }
 
 void get_user(CommandContext& c) {
@@ -139,26 +138,19 @@ void generate_password(Call& c) {
 }
 
 void reply_denial(const AclLog::Entry& entry, int64_t now_ms, ReplyWriter& reply) {
+  const Facts facts{reply};
   reply.map(10);
-  const auto text = [&reply](std::string_view name, std::string_view value) {
-    reply.bulk(name);
-    reply.bulk(value);
-  };
-  const auto number = [&reply](std::string_view name, int64_t value) {
-    reply.bulk(name);
-    reply.integer(value);
-  };
-  number("count", static_cast<int64_t>(entry.count));
-  text("reason", acl_reason_name(entry.denial.reason));
-  text("context", acl_context_name(entry.denial.context));
-  text("object", entry.denial.object);
-  text("username", entry.denial.user);
+  facts.number("count", entry.count);
+  facts.text("reason", acl_reason_name(entry.denial.reason));
+  facts.text("context", acl_context_name(entry.denial.context));
+  facts.text("object", entry.denial.object);
+  facts.text("username", entry.denial.user);
   reply.bulk("age-seconds");
   reply.real(double(now_ms - entry.last_ms) / 1000);
-  text("client-info", entry.denial.client);
-  number("entry-id", static_cast<int64_t>(entry.id));
-  number("timestamp-created", entry.first_ms);
-  number("timestamp-last-updated", entry.last_ms);
+  facts.text("client-info", entry.denial.client);
+  facts.number("entry-id", entry.id);
+  facts.number("timestamp-created", static_cast<uint64_t>(entry.first_ms));
+  facts.number("timestamp-last-updated", static_cast<uint64_t>(entry.last_ms));
 }
 
 void acl_log(CommandContext& c) {

@@ -14,6 +14,7 @@
 #include "options/option_table.h"
 #include "options/redis_settings.h"
 #include "resp/command_table.h"
+#include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
@@ -27,10 +28,7 @@ void config_get(Call& c) {
   const auto found = config_values(c.client.clients().options(), c.client.front.access().shared(),
                                    c.args.subspan(2));
   c.reply.map(found.size());
-  for (const auto& [name, value] : found) {
-    c.reply.bulk(name);
-    c.reply.bulk(value);
-  }
+  for (const auto& [name, value] : found) Facts{c.reply}.text(name, value);
 }
 
 // One pair of CONFIG SET, by what it names; both are null for what needs no change.

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/version.h"
+#include "resp/facts.h"
 #include "resp/front.h"
 #include "server/commands/families.h"
 #include "server/context.h"
@@ -97,19 +98,14 @@ void hello(Call& c) {
   if (name) c.client.settings.name = *name;
   c.reply.set_protocol(static_cast<int>(protocol));
   const auto [mode, role] = c.client.greeting();
+  const Facts facts{c.reply};
   c.reply.map(7);
-  c.reply.bulk("server");
-  c.reply.bulk("redis");
-  c.reply.bulk("version");
-  c.reply.bulk(kRedisVersion);
-  c.reply.bulk("proto");
-  c.reply.integer(c.reply.protocol());
-  c.reply.bulk("id");
-  c.reply.integer(static_cast<int64_t>(c.client.id()));
-  c.reply.bulk("mode");
-  c.reply.bulk(mode);
-  c.reply.bulk("role");
-  c.reply.bulk(role);
+  facts.text("server", "redis");
+  facts.text("version", kRedisVersion);
+  facts.number("proto", static_cast<uint64_t>(protocol));
+  facts.number("id", c.client.id());
+  facts.text("mode", mode);
+  facts.text("role", role);
   c.reply.bulk("modules");
   c.reply.array(0);
 }

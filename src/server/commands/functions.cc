@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "resp/facts.h"
 #include "resp/help.h"
 #include "script/functions.h"
 #include "server/commands/families.h"
@@ -161,8 +162,7 @@ void function_flush(CommandContext& c) {
 
 void reply_function(CommandContext& c, const Function& function) {
   c.reply.map(3);
-  c.reply.bulk("name");
-  c.reply.bulk(function.name);
+  Facts{c.reply}.text("name", function.name);
   c.reply.bulk("description");
   if (function.description) {
     c.reply.bulk(*function.description);
@@ -176,17 +176,14 @@ void reply_function(CommandContext& c, const Function& function) {
 }
 
 void reply_library(CommandContext& c, const Library& library, bool with_code) {
+  const Facts facts{c.reply};
   c.reply.map(with_code ? 4 : 3);
-  c.reply.bulk("library_name");
-  c.reply.bulk(library.name);
-  c.reply.bulk("engine");
-  c.reply.bulk("LUA");
+  facts.text("library_name", library.name);
+  facts.text("engine", "LUA");
   c.reply.bulk("functions");
   c.reply.array(library.functions.size());
   for (const auto& [key, function] : library.functions) reply_function(c, function);
-  if (!with_code) return;
-  c.reply.bulk("library_code");
-  c.reply.bulk(library.code);
+  if (with_code) facts.text("library_code", library.code);
 }
 
 void function_list(CommandContext& c) {
@@ -215,12 +212,12 @@ void function_list(CommandContext& c) {
 void stats(CommandContext& c) {
   const ScriptRun* running = ScriptRun::busy(c.server);
   const bool function = running != nullptr && !running->eval;
+  const Facts facts{c.reply};
   c.reply.map(2);
   c.reply.bulk("running_script");
   if (function) {
     c.reply.map(3);
-    c.reply.bulk("name");
-    c.reply.bulk(running->name);
+    facts.text("name", running->name);
     c.reply.bulk("command");
     c.reply.array(running->context.argc());
     for (const std::string_view arg : running->context.args) c.reply.bulk(arg);
@@ -230,16 +227,13 @@ void stats(CommandContext& c) {
     c.reply.null();
   }
   if (c.server.scripting().running == nullptr) functions_of(c);
+  const Functions& functions = c.server.scripting().functions(c.shard().keyspace());
   c.reply.bulk("engines");
   c.reply.map(1);
   c.reply.bulk("LUA");
   c.reply.map(2);
-  c.reply.bulk("libraries_count");
-  c.reply.integer(static_cast<int64_t>(
-      c.server.scripting().functions(c.shard().keyspace()).libraries().size()));
-  c.reply.bulk("functions_count");
-  c.reply.integer(
-      static_cast<int64_t>(c.server.scripting().functions(c.shard().keyspace()).count()));
+  facts.number("libraries_count", functions.libraries().size());
+  facts.number("functions_count", functions.count());
 }
 
 void function_kill(CommandContext& c) { kill_script(c, false); }

@@ -6,6 +6,7 @@
 
 #include "resp/call.h"
 #include "resp/command_table.h"
+#include "resp/facts.h"
 #include "resp/syntax.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
@@ -19,11 +20,6 @@ const CommandTable& table(Call& c) { return c.client.clients().commands(); }
 void reply_names(Call& c, const std::vector<std::string_view>& names) {
   c.reply.set(names.size());
   for (const std::string_view name : names) c.reply.simple(name);
-}
-
-void reply_text(Call& c, std::string_view name, std::string_view value) {
-  c.reply.bulk(name);
-  c.reply.bulk(value);
 }
 
 int key_spec_count(const CommandSpec& spec) {
@@ -63,7 +59,7 @@ void reply_begin_search(Call& c, const KeySpec& key) {
   c.reply.bulk(by_word ? "keyword" : "index");
   c.reply.bulk("spec");
   c.reply.map(by_word ? 2 : 1);
-  if (by_word) reply_text(c, "keyword", key.keyword);
+  if (by_word) Facts{c.reply}.text("keyword", key.keyword);
   c.reply.bulk(by_word ? "startfrom" : "index");
   c.reply.integer(key.first);
 }
@@ -149,16 +145,14 @@ void reply_argument_flags(Call& c, const SyntaxNode& node) {
 void reply_argument(Call& c, const SyntaxNode& node) {
   const bool flags = node.optional || node.multiple || node.multiple_token;
   const bool is_key = node.key_index >= 0, is_group = !node.children.empty();
+  const Facts facts{c.reply};
   // A group's third field is its arguments, a single one's what to show for it.
   c.reply.map(3 + (is_key ? 1 : 0) + (node.token.empty() ? 0 : 1) + (flags ? 1 : 0));
-  reply_text(c, "name", node.name);
-  reply_text(c, "type", node.type);
-  if (!is_group) reply_text(c, "display_text", node.name);
-  if (is_key) {
-    c.reply.bulk("key_spec_index");
-    c.reply.integer(node.key_index);
-  }
-  if (!node.token.empty()) reply_text(c, "token", node.token);
+  facts.text("name", node.name);
+  facts.text("type", node.type);
+  if (!is_group) facts.text("display_text", node.name);
+  if (is_key) facts.number("key_spec_index", static_cast<uint64_t>(node.key_index));
+  if (!node.token.empty()) facts.text("token", node.token);
   if (flags) reply_argument_flags(c, node);
   if (!is_group) return;
   c.reply.bulk("arguments");
@@ -182,10 +176,11 @@ constexpr Deprecated kDeprecated[] = {
 };
 
 void reply_deprecated(Call& c, const Deprecated& deprecated) {
+  const Facts facts{c.reply};
   c.reply.bulk("doc_flags");
   reply_names(c, {"deprecated"});
-  reply_text(c, "deprecated_since", deprecated.since);
-  reply_text(c, "replaced_by", deprecated.replaced_by);
+  facts.text("deprecated_since", deprecated.since);
+  facts.text("replaced_by", deprecated.replaced_by);
 }
 
 void reply_docs(Call& c, const Command& command) {
@@ -194,13 +189,14 @@ void reply_docs(Call& c, const Command& command) {
   const Deprecated* deprecated =
       std::ranges::find(kDeprecated, command.full_name, &Deprecated::command);
   if (deprecated == std::end(kDeprecated)) deprecated = nullptr;
+  const Facts facts{c.reply};
   c.reply.bulk(command.full_name);
   c.reply.map(3 + (spec.complexity.empty() ? 0 : 1) + (deprecated == nullptr ? 0 : 3) +
               (arguments.empty() ? 0 : 1) + (command.subcommands.empty() ? 0 : 1));
-  reply_text(c, "summary", spec.summary);
-  reply_text(c, "since", spec.since);
-  reply_text(c, "group", spec.group);
-  if (!spec.complexity.empty()) reply_text(c, "complexity", spec.complexity);
+  facts.text("summary", spec.summary);
+  facts.text("since", spec.since);
+  facts.text("group", spec.group);
+  if (!spec.complexity.empty()) facts.text("complexity", spec.complexity);
   if (deprecated != nullptr) reply_deprecated(c, *deprecated);
   if (!arguments.empty()) {
     c.reply.bulk("arguments");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 
+#include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
@@ -211,16 +212,13 @@ void share_list(CommandContext& c) {
   SharedState state = c.server.front().access().shared();
   std::erase_if(state.settings,
                 [](const auto& each) { return each.first.starts_with(SharedState::kBirthOf); });
+  const Facts facts{c.reply};
   c.reply.map(3);
-  c.reply.bulk("revision");
-  c.reply.integer(static_cast<int64_t>(state.revision));
+  facts.number("revision", state.revision);
   for (const auto* entries : {&state.users, &state.settings}) {
     c.reply.bulk(entries == &state.users ? "users" : "settings");
     c.reply.map(entries->size());
-    for (const auto& [name, value] : *entries) {
-      c.reply.bulk(name);
-      c.reply.bulk(value);
-    }
+    for (const auto& [name, value] : *entries) facts.text(name, value);
   }
 }
 

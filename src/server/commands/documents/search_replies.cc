@@ -15,6 +15,22 @@ namespace {
 
 using search::Field;
 
+// These are not Facts, because Redis sends the labels as simple strings here.
+void labelled_text(ReplyWriter& reply, std::string_view label, std::string_view value) {
+  reply.simple(label);
+  reply.bulk(value);
+}
+
+void labelled_count(ReplyWriter& reply, std::string_view label, uint64_t value) {
+  reply.simple(label);
+  reply.integer(static_cast<int64_t>(value));
+}
+
+void labelled_real(ReplyWriter& reply, std::string_view label, double value) {
+  reply.simple(label);
+  reply.real(value);
+}
+
 // In RESP3, results are a part of a map, and each is a map itself.
 void begin_results(ReplyWriter& reply, size_t count, size_t parts_of_each, uint64_t total) {
   if (!reply.resp3()) {
@@ -32,8 +48,7 @@ void begin_results(ReplyWriter& reply, size_t count, size_t parts_of_each, uint6
 
 void end_results(ReplyWriter& reply, uint64_t total) {
   if (!reply.resp3()) return;
-  reply.simple("total_results");
-  reply.integer(static_cast<int64_t>(total));
+  labelled_count(reply, "total_results", total);
   reply.simple("warning");
   reply.array(0);
 }
@@ -80,24 +95,17 @@ void reply_index_field(ReplyWriter& reply, const Field& field) {
   }
   const size_t pairs = field.type == Field::kVector ? 7 : field.has_strings() ? 4 : 3;
   reply.resp3() ? reply.map(pairs + 1) : reply.array(2 * pairs + flags.size());
-  const auto text = [&reply](std::string_view label, std::string_view value) {
-    reply.simple(label);
-    reply.bulk(value);
-  };
-  text("identifier", field.identifier);
-  text("attribute", field.name);
-  text("type", Field::kTypeNames[field.type]);
-  if (field.type == Field::kTag) text("SEPARATOR", field.separator);
-  if (field.type == Field::kText) {
-    reply.simple("WEIGHT");
-    reply.real(field.weight);
-  }
+  labelled_text(reply, "identifier", field.identifier);
+  labelled_text(reply, "attribute", field.name);
+  labelled_text(reply, "type", Field::kTypeNames[field.type]);
+  if (field.type == Field::kTag) labelled_text(reply, "SEPARATOR", field.separator);
+  if (field.type == Field::kText) labelled_real(reply, "WEIGHT", field.weight);
   if (field.type == Field::kVector) {
-    text("algorithm", field.algorithm);
-    text("data_type", Field::kNumberTypeNames[static_cast<size_t>(field.number_type)]);
-    reply.simple("dim");
-    reply.integer(static_cast<int64_t>(field.dimensions));
-    text("distance_metric", Field::kMetricNames[static_cast<size_t>(field.metric)]);
+    labelled_text(reply, "algorithm", field.algorithm);
+    labelled_text(reply, "data_type",
+                  Field::kNumberTypeNames[static_cast<size_t>(field.number_type)]);
+    labelled_count(reply, "dim", field.dimensions);
+    labelled_text(reply, "distance_metric", Field::kMetricNames[static_cast<size_t>(field.metric)]);
   }
   begin_part(reply, "flags");
   if (reply.resp3()) reply.array(flags.size());
@@ -105,8 +113,7 @@ void reply_index_field(ReplyWriter& reply, const Field& field) {
 }
 
 void reply_index_definition(ReplyWriter& reply, const search::Definition& index) {
-  reply.simple("index_name");
-  reply.bulk(index.name);
+  labelled_text(reply, "index_name", index.name);
   reply.simple("index_options");
   reply.array(0);
   reply.simple("index_definition");
@@ -116,10 +123,8 @@ void reply_index_definition(ReplyWriter& reply, const search::Definition& index)
   reply.simple("prefixes");
   reply.array(index.prefixes.size());
   for (const std::string& prefix : index.prefixes) reply.bulk(prefix);
-  reply.simple("default_score");
-  reply.real(index.score);
-  reply.simple("default_language");
-  reply.bulk(index.language);
+  labelled_real(reply, "default_score", index.score);
+  labelled_text(reply, "default_language", index.language);
   reply.simple("attributes");
   reply.array(index.fields.size());
   for (const Field& field : index.fields) reply_index_field(reply, field);
@@ -128,39 +133,30 @@ void reply_index_definition(ReplyWriter& reply, const search::Definition& index)
 // Clients read these by their positions, so those that mean nothing here are there too, as 0.
 void reply_index_figures(ReplyWriter& reply, const search::IndexFacts& facts) {
   constexpr double kMiB = 1 << 20;
-  const auto count = [&reply](std::string_view label, uint64_t value) {
-    reply.simple(label);
-    reply.integer(static_cast<int64_t>(value));
-  };
-  const auto real = [&reply](std::string_view label, double value) {
-    reply.simple(label);
-    reply.real(value);
-  };
-  count("num_docs", facts.documents);
-  count("max_doc_id", facts.documents);
-  count("num_terms", facts.terms);
-  count("num_records", 0);
-  real("inverted_sz_mb", static_cast<double>(facts.bytes - facts.vector_bytes) / kMiB);
-  real("vector_index_sz_mb", static_cast<double>(facts.vector_bytes) / kMiB);
-  count("total_inverted_index_blocks", 0);
+  labelled_count(reply, "num_docs", facts.documents);
+  labelled_count(reply, "max_doc_id", facts.documents);
+  labelled_count(reply, "num_terms", facts.terms);
+  labelled_count(reply, "num_records", 0);
+  labelled_real(reply, "inverted_sz_mb",
+                static_cast<double>(facts.bytes - facts.vector_bytes) / kMiB);
+  labelled_real(reply, "vector_index_sz_mb", static_cast<double>(facts.vector_bytes) / kMiB);
+  labelled_count(reply, "total_inverted_index_blocks", 0);
   for (const char* label : {"offset_vectors_sz_mb", "doc_table_size_mb", "sortable_values_size_mb",
                             "key_table_size_mb", "records_per_doc_avg", "bytes_per_record_avg",
                             "offsets_per_term_avg", "offset_bits_per_record_avg"}) {
-    real(label, facts.documents == 0 && std::string_view(label).ends_with("_avg") ? NAN : 0);
+    labelled_real(reply, label,
+                  facts.documents == 0 && std::string_view(label).ends_with("_avg") ? NAN : 0);
   }
-  count("hash_indexing_failures", facts.failures);
-  count("indexing", facts.built < 1 ? 1 : 0);
-  real("percent_indexed", facts.built);
+  labelled_count(reply, "hash_indexing_failures", facts.failures);
+  labelled_count(reply, "indexing", facts.built < 1 ? 1 : 0);
+  labelled_real(reply, "percent_indexed", facts.built);
 }
 
 void reply_counts(ReplyWriter& reply, std::string_view label,
                   std::initializer_list<std::pair<std::string_view, uint64_t>> counts) {
   reply.simple(label);
   reply.map(counts.size());
-  for (const auto& [name, count] : counts) {
-    reply.simple(name);
-    reply.integer(static_cast<int64_t>(count));
-  }
+  for (const auto& [name, count] : counts) labelled_count(reply, name, count);
 }
 
 void reply_garbage_figures(ReplyWriter& reply) {
@@ -171,20 +167,16 @@ void reply_garbage_figures(ReplyWriter& reply) {
   reply.simple("gc_stats");
   reply.map(std::size(kLabels));
   for (const std::string_view label : kLabels) {
-    reply.simple(label);
-    reply.real(label.starts_with("average") ? NAN : 0);
+    labelled_real(reply, label, label.starts_with("average") ? NAN : 0);
   }
 }
 
 void reply_index_errors(ReplyWriter& reply, const search::IndexFacts& facts, bool has_any) {
   reply.simple("Index Errors");
   reply.map(3);
-  reply.simple("indexing failures");
-  reply.integer(has_any ? static_cast<int64_t>(facts.failures) : 0);
-  reply.simple("last indexing error");
-  reply.bulk(has_any ? facts.why_failed : "N/A");
-  reply.simple("last indexing error key");
-  reply.bulk(has_any ? facts.failed_key : "N/A");
+  labelled_count(reply, "indexing failures", has_any ? facts.failures : 0);
+  labelled_text(reply, "last indexing error", has_any ? facts.why_failed : "N/A");
+  labelled_text(reply, "last indexing error key", has_any ? facts.failed_key : "N/A");
 }
 
 // Failures are not counted by field. All are shown at the field that the last one names.
@@ -194,10 +186,8 @@ void reply_field_statistics(ReplyWriter& reply, const search::Definition& index,
   reply.array(index.fields.size());
   for (const Field& field : index.fields) {
     reply.map(3);
-    reply.simple("identifier");
-    reply.bulk(field.identifier);
-    reply.simple("attribute");
-    reply.bulk(field.name);
+    labelled_text(reply, "identifier", field.identifier);
+    labelled_text(reply, "attribute", field.name);
     const bool is_named = facts.why_failed.find(search::shown(field.name)) != std::string::npos;
     reply_index_errors(reply, facts, facts.failures > 0 && is_named);
   }
@@ -278,17 +268,12 @@ void reply_index_info(ReplyWriter& reply, std::string_view name, const search::I
     reply.array(index.stop_words->size());
     for (const std::string& word : *index.stop_words) reply.bulk(word);
   }
-  reply.simple("total_index_memory_sz_mb");
-  reply.real(static_cast<double>(facts.bytes) / (1 << 20));
+  labelled_real(reply, "total_index_memory_sz_mb", static_cast<double>(facts.bytes) / (1 << 20));
   for (const char* label :
        {"tag_overhead_sz_mb", "text_overhead_sz_mb", "geoshapes_sz_mb", "total_indexing_time"}) {
-    reply.simple(label);
-    reply.real(0);
+    labelled_real(reply, label, 0);
   }
-  for (const char* label : {"number_of_uses", "cleaning"}) {
-    reply.simple(label);
-    reply.integer(0);
-  }
+  for (const char* label : {"number_of_uses", "cleaning"}) labelled_count(reply, label, 0);
   reply_counts(reply, "dialect_stats",
                {{"dialect_1", 0}, {"dialect_2", 0}, {"dialect_3", 0}, {"dialect_4", 0}});
   reply_index_errors(reply, facts, facts.failures > 0);
