@@ -10,6 +10,7 @@
 #include "replica/replica.h"
 #include "replica/shard.h"
 #include "resp/help.h"
+#include "server/commands/within.h"
 #include "server/context.h"
 #include "server/copies.h"
 #include "server/server.h"
@@ -71,22 +72,10 @@ class CopyWait {
   // The newest entry of each shard that has a write of this client's. A gateway's client wrote over
   // other connections, and has its answers: it is among what is committed.
   void find_written(CommandContext& c) {
-    std::vector<Shard*> shards = server_.shards().served();
+    std::vector<SlotRange> elsewhere;
+    const std::vector<Shard*> shards = find_within(c, &elsewhere).shards;
     if (c.within != nullptr) {
-      std::vector<Shard*> found;
-      std::vector<SlotRange> elsewhere;
-      for (const SlotRange& range : *c.within) {
-        for (uint32_t slot = range.first; slot <= range.last; ++slot) {
-          Shard* shard = server_.shards().serving(static_cast<SlotId>(slot));
-          if (shard == nullptr) {
-            add_slot(&elsewhere, static_cast<SlotId>(slot));
-          } else if (std::ranges::find(found, shard) == found.end()) {
-            found.push_back(shard);
-          }
-        }
-      }
       elsewhere_ = slots_text(elsewhere);
-      shards = std::move(found);
     } else {
       for (const Shard* shard : shards) {
         if (const Seq seq = session_of(c).depends_on.of(shard); seq != 0)
@@ -103,7 +92,7 @@ class CopyWait {
   const WantedCopies wanted_;
   const bool durable_;
   std::vector<CommitPoint> written_;
-  std::optional<std::string> elsewhere_;  // see Session::within
+  std::optional<std::string> elsewhere_;  // see within.h
 };
 
 void wait_for_copies(CommandContext& c, const WantedCopies& wanted, int64_t timeout_ms) {

@@ -7,23 +7,29 @@
 
 namespace holdfast {
 
-std::optional<Within> begin_within(CommandContext& c) {
+Within find_within(const CommandContext& c, std::vector<SlotRange>* elsewhere) {
   const Shards& shards = c.server.shards();
-  if (c.within == nullptr) return Within{{}, shards.served()};
+  if (c.within == nullptr) return {{}, shards.served()};
   Within here;
-  std::vector<SlotRange> elsewhere;
   for (const SlotRange& range : *c.within) {
     for (uint32_t s = range.first; s <= range.last; ++s) {
       const auto slot = static_cast<SlotId>(s);
       Shard* shard = shards.serving(slot);
       if (shard == nullptr) {
-        add_slot(&elsewhere, slot);
+        add_slot(elsewhere, slot);
         continue;
       }
       here.slots.push_back(slot);
       if (std::ranges::find(here.shards, shard) == here.shards.end()) here.shards.push_back(shard);
     }
   }
+  return here;
+}
+
+std::optional<Within> begin_within(CommandContext& c) {
+  std::vector<SlotRange> elsewhere;
+  Within here = find_within(c, &elsewhere);
+  if (c.within == nullptr) return here;
   if (here.slots.empty()) {
     c.fail(errors::kNotServed);
     return {};

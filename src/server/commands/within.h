@@ -15,6 +15,8 @@ struct Within {
   std::vector<Shard*> shards;  // that have those slots; without WITHIN, all that serve here
 };
 
+// Replies nothing. `elsewhere` gets the named slots that are not served here.
+Within find_within(const CommandContext& c, std::vector<SlotRange>* elsewhere);
 // With WITHIN, begins the reply with the slots that are not served here. The handler's own reply
 // follows. Nothing: none is served here, and the error has been replied.
 std::optional<Within> begin_within(CommandContext& c);
