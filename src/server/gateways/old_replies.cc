@@ -15,7 +15,7 @@ void OldReplies::drop(const Shards& shards, Clock& clock) {
     marks_[shard->id()] = {shard->epoch(), shard->last_seq()};
     const auto mark = before.find(shard->id());
     if (mark == before.end() || mark->second.epoch != shard->epoch()) continue;
-    if (shard->failed() || !shard->accepts_writes() || shard->wants_pause()) continue;
+    if (!shard->accepts_writes() || shard->wants_pause()) continue;
     const std::vector<WriteTag> old =
         shard->keyspace().catalog().outcomes().replies_up_to(mark->second.seq);
     if (old.empty()) continue;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "server/sync/followed.h"
 
 namespace holdfast {
 
@@ -15,7 +16,8 @@ void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
   begun_ns_ = host_.reactor.clock().mono_ns();
   log_info("giving the lead to a server that follows this one",
            {{"host", plan_.host}, {"port", uint64_t{plan_.port}}});
-  host_.pause_writes(true);
+  const int64_t now_ms = host_.reactor.clock().wall_ms();
+  host_.front.begin_pause(now_ms, INT64_MAX - now_ms, true);
   // Behind the command that may be running, and what is written with it.
   host_.reactor.post(lifetime_.guard([this] { look(); }));
 }
@@ -23,7 +25,7 @@ void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
 void Failover::abort(std::string_view why) {
   log_warning("this server keeps the lead", {{"reason", why}});
   to_ = nullptr;
-  host_.pause_writes(false);
+  host_.front.end_pause();
 }
 
 void Failover::look() {
@@ -32,7 +34,8 @@ void Failover::look() {
   const int64_t waited_ms = (host_.reactor.clock().mono_ns() - begun_ns_) / kNsPerMs;
   const bool late = plan_.timeout_ms != 0 && waited_ms >= plan_.timeout_ms;
   if (!shard_->accepts_writes()) return abort("it has none");
-  if (!host_.is_connected(*to_)) return abort("the other one has gone, or is copied anew");
+  if (!host_.followers.is_connected(*to_))
+    return abort("the other one has gone, or is copied anew");
   if (late && !plan_.forced) return abort("the other did not have everything in time");
   const bool same = to_->up_to_date() && shard_->commit_seq() == shard_->last_seq();
   if (plan_.forced && (late || same)) return give(same);
@@ -71,8 +74,8 @@ void Failover::give(bool same) {
   whom.master_id = to->id();
   whom.offset = same ? to->offset() : kNowhere;
   whom.takes_over = true;
-  host_.follow(std::move(whom));
-  host_.pause_writes(false);
+  host_.source.give_lead_to(std::move(whom));
+  host_.front.end_pause();
 }
 
 }  // namespace holdfast

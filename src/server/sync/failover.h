@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -16,8 +15,9 @@
 #include "base/reactor/reactor.h"
 #include "options/options.h"
 #include "replica/shard.h"
-#include "server/sync/followed.h"
-#include "server/sync/follower.h"
+#include "resp/front.h"
+#include "server/sync/followers.h"
+#include "server/sync/redis_source.h"
 
 namespace holdfast {
 
@@ -25,14 +25,14 @@ struct FailoverHost {
   Reactor& reactor;
   Net& net;
   const Options& options;
-  std::function<bool(const Follower&)> is_connected;
-  std::function<void(bool)> pause_writes;
-  std::function<void(Followed)> follow;
+  Front& front;
+  const Followers& followers;
+  RedisSource& source;
 };
 
 class Failover {
  public:
-  explicit Failover(FailoverHost host) : host_(std::move(host)) {}
+  explicit Failover(const FailoverHost& host) : host_(host) {}
 
   struct Plan {
     std::string host;

@@ -39,18 +39,16 @@ ClientConn* Followers::client_of(const Known& known) const {
   return client == nullptr || client->closing() ? nullptr : client;
 }
 
-bool Followers::is_connected(const Follower& follower) const {
-  return std::ranges::any_of(known_, [&](const Known& one) {
-    return one.follower.get() == &follower && client_of(one) != nullptr;
-  });
+ClientConn* Followers::client_of(const Follower& follower) const {
+  const auto found =
+      std::ranges::find(known_, &follower, [](const Known& one) { return one.follower.get(); });
+  return found == known_.end() ? nullptr : client_of(*found);
 }
 
 bool Followers::is_another(const Follower& follower, const ClientConn& asks, uint16_t port) const {
-  return std::ranges::any_of(known_, [&](const Known& one) {
-    const ClientConn* client = one.follower.get() == &follower ? client_of(one) : nullptr;
-    return client != nullptr &&
-           (client->conn().peer().host != asks.conn().peer().host || follower.terms.port != port);
-  });
+  const ClientConn* client = client_of(follower);
+  return client != nullptr &&
+         (client->conn().peer().host != asks.conn().peer().host || follower.terms.port != port);
 }
 
 void Followers::thaw() {

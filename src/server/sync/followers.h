@@ -35,7 +35,7 @@ class Followers {
   std::shared_ptr<Follower> find(std::string_view id) const;
   // There are none, neither connected nor waited for.
   bool empty() const { return known_.empty(); }
-  bool is_connected(const Follower& follower) const;
+  bool is_connected(const Follower& follower) const { return client_of(follower) != nullptr; }
   // It has a connection, and that of this client is of somebody else: it follows one who follows.
   bool is_another(const Follower& follower, const ClientConn& asks, uint16_t port) const;
   // Those that were frozen go on.
@@ -89,6 +89,7 @@ class Followers {
   };
 
   ClientConn* client_of(const Known& known) const;
+  ClientConn* client_of(const Follower& follower) const;
   bool work_for(Known& one, ClientConn& client, int64_t now_ms);
   double share_of_clients(const Follower& follower) const;
   void drop_if_stalled(Known& one);

@@ -46,25 +46,7 @@ void Server::prepare_for_followers(Net& net) {
         return Address::tcp(primary->host, primary->port);
       });
   failover_ = std::make_unique<Failover>(
-      FailoverHost{reactor_, net, options_,
-                   [this](const Follower& one) { return followers_->is_connected(one); },
-                   [this](bool pauses) {
-                     if (!pauses) return front_.end_pause();
-                     const int64_t now_ms = clock().wall_ms();
-                     front_.begin_pause(now_ms, INT64_MAX - now_ms, true);
-                   },
-                   [this](Followed whom) { follow_next(std::move(whom)); }});
-}
-
-// The one that takes over from this server, which decides it by itself.
-void Server::follow_next(Followed whom) {
-  Shard& shard = *shards_.only();
-  whom.decision = Followed::read(shard.keyspace().catalog().outcomes()).decision;
-  shard.begin_command(clock().wall_ms());
-  shard.emit(Effect::remember(whom.decide()));
-  shard.end_own_command("failover");
-  source_->look();
-  source_->ask_to_lead();
+      FailoverHost{reactor_, net, options_, front_, *followers_, *source_});
 }
 
 bool Server::follows() const { return source_->follows(); }

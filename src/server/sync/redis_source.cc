@@ -29,9 +29,14 @@ bool has_data(const Keyspace& keyspace) {
   return !keyspace.catalog().libraries().empty() || !keyspace.catalog().indexes().empty();
 }
 
+std::string followed_address(const Followed& at) {
+  return Address::tcp(at.host, at.port).to_string();
+}
+
 // Each word of INFO's field group_members is "HOST:PORT/STORE".
-bool share_a_store(std::string_view members, std::string_view others) {
-  return std::ranges::any_of(kinds::split_words(members), [others](std::string_view member) {
+bool shares_a_store(const SourceWatch& other, const Followed& of) {
+  const std::string others = other.members().value_or("");
+  return std::ranges::any_of(kinds::split_words(of.members), [&others](std::string_view member) {
     const size_t store = member.find('/');
     return store != member.npos && others.find(member.substr(store)) != others.npos;
   });
@@ -48,9 +53,7 @@ RedisSource::RedisSource(RedisSourceHost host)
 
 void RedisSource::look(std::string behind) {
   Shard* shard = host_.shards.only();
-  Followed wanted;
-  if (shard != nullptr && shard->serves())
-    wanted = Followed::read(shard->keyspace().catalog().outcomes());
+  Followed wanted = shard != nullptr && shard->serves() ? logged() : Followed();
   if (!wanted.any()) {
     failures_ = {};
     return stop();
@@ -61,12 +64,14 @@ void RedisSource::look(std::string behind) {
   stream_->at = std::move(wanted);
   stream_->behind = std::move(behind);
   stream_->changed_offset = stream_->at.offset;
-  // If this server ends before that is committed, it leads.
-  asks_behind_ = stream_->at.takes_over ? shard->last_seq() : 0;
-  if (shard->commit_seq() >= asks_behind_) {
-    asks_behind_ = 0;
-    connect();
-  }
+  if (!stream_->at.takes_over || shard->commit_seq() >= shard->last_seq()) return connect();
+  asks_behind_ = shard->last_seq();  // If this server ends before that is committed, it leads.
+}
+
+void RedisSource::give_lead_to(Followed whom) {
+  decide(std::move(whom), logged().decision, "failover");
+  look();
+  stream_->asked_to_lead = false;
 }
 
 void RedisSource::stop() {
@@ -92,8 +97,7 @@ bool RedisSource::connected() const {
 }
 
 bool RedisSource::has_part_of_copy() const {
-  Shard* shard = host_.shards.only();
-  return shard != nullptr && Followed::read(shard->keyspace().catalog().outcomes()).partial();
+  return host_.shards.only() != nullptr && logged().partial();
 }
 
 bool RedisSource::syncs() const {
@@ -244,25 +248,28 @@ void RedisSource::go_on() {
 
 // Who was to take over has not.
 void RedisSource::lead_again() {
-  Shard& shard = *host_.shards.only();
-  if (!shard.accepts_writes()) return;
+  if (!may_decide()) return;
   log_warning("this server leads again", {{"reason", stream_->problem}});
-  Followed nobody;
-  decide(std::move(nobody), "failover");
+  decide({}, stream_->at.decision, "failover");
   look();
   host_.leads_again();
 }
 
-void RedisSource::decide(Followed whom, std::string_view what) {
+// Logs `whom` in an entry of its own, as the decision that follows the one numbered `last`.
+void RedisSource::decide(Followed whom, uint64_t last, std::string_view what) {
   Shard& shard = *host_.shards.only();
-  whom.decision = stream_->at.decision;
+  whom.decision = last;
   shard.begin_command(host_.reactor.clock().wall_ms());
   shard.emit(Effect::remember(whom.decide()));
   shard.end_own_command(what);
 }
 
+Followed RedisSource::logged() const {
+  return Followed::read(host_.shards.only()->keyspace().catalog().outcomes());
+}
+
 void RedisSource::read_log() {
-  stream_->at = Followed::read(host_.shards.only()->keyspace().catalog().outcomes());
+  stream_->at = logged();
   stream_->changed_offset = stream_->at.offset;
 }
 
@@ -297,12 +304,11 @@ void RedisSource::watch() {
   // The members go into the log, because the source may be gone after a restart. A member that
   // has lost its link may have lost its group, too.
   const std::optional<std::string>& members = watch_->members();
-  Shard& shard = *host_.shards.only();
   if (!members || *members == at.members || members->size() > kMostMembersBytes) return;
-  if (watch_->cut_off_s() > 0 || shard.failed() || !shard.accepts_writes()) return;
-  Followed logged = Followed::read(shard.keyspace().catalog().outcomes());
-  logged.members = at.members = *members;
-  decide(std::move(logged), "replicaof");
+  if (watch_->cut_off_s() > 0 || !may_decide()) return;
+  Followed next = logged();
+  next.members = at.members = *members;
+  decide(std::move(next), at.decision, "replicaof");
   ++at.decision;
 }
 
@@ -322,15 +328,13 @@ void RedisSource::look_for_another_member() {
   if (scout_) {
     scout_->tick({});
     if (!scout_->has_answered() && scout_->silent_s() < kAnswerS) return;
-    Shard& shard = *host_.shards.only();
-    if (scout_->members() && share_a_store(stream_->at.members, *scout_->members()) &&
-        scout_->cut_off_s() == 0 && !shard.failed() && shard.accepts_writes()) {
-      Followed next = Followed::read(shard.keyspace().catalog().outcomes());
+    if (shares_a_store(*scout_, stream_->at) && scout_->cut_off_s() == 0 && may_decide()) {
+      Followed next = logged();
       next.host = scout_->target().host;
       next.port = scout_->target().port;
       log_warning("the followed server is lost: following another member of its group",
                   {{"host", next.host}, {"port", uint64_t{next.port}}});
-      decide(std::move(next), "replicaof");
+      decide(std::move(next), stream_->at.decision, "replicaof");
       return look();
     }
     scout_.reset();
@@ -358,7 +362,7 @@ std::string RedisSource::link_problem() const {
 std::string RedisSource::failures_text() const {
   return fmt::format(
       "commands of {} have failed here {} times {}, and each failure takes a full copy",
-      Address::tcp(stream_->at.host, stream_->at.port).to_string(), failures_.count,
+      followed_address(stream_->at), failures_.count,
       failures_.of_memory ? "for lack of memory" : "on a value that cannot be read");
 }
 
@@ -371,7 +375,7 @@ std::vector<Problem> RedisSource::problems() const {
     return found;
   }
   const Followed& at = stream_->at;
-  const std::string whom = Address::tcp(at.host, at.port).to_string();
+  const std::string whom = followed_address(at);
   if (failures_.wait_s > 0) {
     found.push_back({"source", fmt::format("{}: no changes arrive until the next one, in {} s",
                                            failures_text(), failures_.wait_s)});
@@ -403,7 +407,7 @@ std::vector<Problem> RedisSource::problems() const {
 std::vector<std::string> RedisSource::notes() const {
   if (!follows()) return {};
   const std::string note = "users and settings are not replicated from " +
-                           Address::tcp(stream_->at.host, stream_->at.port).to_string() +
+                           followed_address(stream_->at) +
                            ": set them up here before clients move over";
   if (failures_.count > 1 && failures_.wait_s == 0) return {note, failures_text()};
   return {note};
@@ -463,9 +467,7 @@ void RedisSource::referred(Shard& shard, std::string_view primary, std::string_v
     return;
   }
   primary_->tick({});
-  if (primary_->silent_s() > 0 ||
-      !share_a_store(stream_->at.members, primary_->members().value_or("")))
-    return;
+  if (primary_->silent_s() > 0 || !shares_a_store(*primary_, stream_->at)) return;
   Followed next = stream_->at;
   next.host = target.host;
   next.port = target.port;
@@ -484,8 +486,7 @@ void RedisSource::copy_anew(Shard& shard) {
   stream_->problem = "one of its commands has failed here, so a new copy is needed (see the log)";
   log_warning("asking the followed server for a new copy, in place of a command that has failed");
   if (ClientConn* source = client()) source->close_now("a new copy is needed");
-  const bool may_decide = !shard.failed() && shard.accepts_writes();
-  if (!may_decide && !stream_->at.partial()) return read_log();
+  if (!shard.accepts_writes() && !stream_->at.partial()) return read_log();
   constexpr uint64_t kMaxDoublings = 16;
   if (++failures_.count > 1) {
     failures_.wait_s = std::min(kFirstCopyWaitS << std::min(failures_.count - 2, kMaxDoublings),
@@ -503,7 +504,7 @@ void RedisSource::copy_anew(Shard& shard) {
 void RedisSource::carried_out(Shard& shard, int db) {
   if (stream_->needs_copy) return copy_anew(shard);
   if (stream_->state != State::kFollows || stream_->at.offset == 0) return;
-  if (shard.failed() || !shard.accepts_writes()) return;
+  if (!shard.accepts_writes()) return;
   stream_->at.db = db;
   shard.emit(Effect::remember(stream_->at.progress()));
   if (std::exchange(tells_later_, true)) return;

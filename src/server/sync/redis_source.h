@@ -80,9 +80,8 @@ class RedisSource {
   }
   // That session carries the stream out, and is no client that imports.
   bool is_stream(const SourceStream* of) const { return follows() && of == stream_.get(); }
-  // To be called right after it was decided that the followed server takes over: nobody has asked
-  // it yet.
-  void ask_to_lead() { stream_->asked_to_lead = false; }
+  // Logs that this server follows `whom`, which is asked to take over once that is committed.
+  void give_lead_to(Followed whom);
   // Why a command may not run while this server follows; empty if it may. `from`: null for a
   // client.
   std::string refusal(const SourceStream* from, const Command& command, uint32_t flags) const;
@@ -134,8 +133,10 @@ class RedisSource {
   void go_on();
   void copy_anew(Shard& shard);
   void lead_again();
+  Followed logged() const;
   void read_log();
-  void decide(Followed whom, std::string_view what);
+  bool may_decide() const { return host_.shards.only()->accepts_writes(); }
+  void decide(Followed whom, uint64_t last, std::string_view what);
   bool refuse_circle();
   void connect();
   void set_old_data_aside();
