@@ -187,9 +187,7 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
       break;
   }
   if (has(effect, seq)) return 0;
-  const int number = logical(effect.db);
-  const bool selects = std::exchange(*db, number) != number;
-  if (selects) append_command(&commands_, {"SELECT", std::to_string(number)});
+  const bool selects = append_select(logical(effect.db), db, &commands_);
   const int count = effects_.append(effect, &commands_) + (selects ? 1 : 0);
   return effects_.scripted_expiry() && warn_of_expiry(&commands_) ? count + 1 : count;
 }
@@ -212,10 +210,7 @@ void CommittedCommands::note_transaction(std::string_view attempt, std::string_v
   EffectCommands translator(wanted_.fields_expire);
   int db = -1;
   visit_effects(pledge.effects, shard_.keyspace(), [&](const Effect& effect) {
-    const int number = logical(effect.db);
-    if (std::exchange(db, number) != number) {
-      append_command(&commands, {"SELECT", std::to_string(number)});
-    }
+    append_select(logical(effect.db), &db, &commands);
     translator.append(effect, &commands);
   });
   notes_.append("#PLEDGE:").append(attempt).append("\r\n");

@@ -2,6 +2,7 @@
 #include "server/sync/effect_commands.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/text/double_text.h"
@@ -94,6 +95,12 @@ std::string dump_of_new_filter(const Effect& effect) {
 
 }  // namespace
 
+bool append_select(int db, int* selected, std::string* out) {
+  if (std::exchange(*selected, db) == db) return false;
+  append_command(out, {"SELECT", std::to_string(db)});
+  return true;
+}
+
 int EffectCommands::append(const Effect& effect, std::string* out) {
   out_ = out;
   count_ = 0;
@@ -103,14 +110,11 @@ int EffectCommands::append(const Effect& effect, std::string* out) {
   return count_;
 }
 
-int EffectCommands::append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
-                                    std::string* out) {
-  out_ = out;
-  count_ = 0;
-  words_.clear();  // of a command that ran out of memory
-  guarded_ = false;
-  put_expiries(key, expiries);
-  return count_;
+void EffectCommands::append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
+                                     std::string* out) {
+  EffectCommands commands(false);
+  commands.out_ = out;
+  commands.put_expiries(key, expiries);
 }
 
 void EffectCommands::append_definition(std::vector<std::string_view> create, std::string* out) {

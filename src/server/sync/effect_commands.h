@@ -21,6 +21,9 @@ namespace holdfast {
 
 class FollowerModules;
 
+// Appends SELECT unless `*selected` is that database already. False: nothing was appended.
+bool append_select(int db, int* selected, std::string* out);
+
 class EffectCommands {
  public:
   // Redis puts an element next to another, which it looks for, and not at an index. So the element
@@ -52,8 +55,8 @@ class EffectCommands {
   // an index or a library of functions.
   int append(const Effect& effect, std::string* out);
   // Adds commands that set expiries of fields of a hash, which the follower has without them.
-  int append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
-                      std::string* out);
+  static void append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
+                              std::string* out);
   // Appends what an index_command() defines, in a form that does no harm to a follower without
   // search.
   static void append_definition(std::vector<std::string_view> create, std::string* out);

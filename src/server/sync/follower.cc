@@ -236,8 +236,7 @@ std::string Follower::as_commands(std::string_view part) {
       EffectCommands::append_definition(index_command(file_), &commands);
       continue;
     }
-    const auto db = static_cast<int>(file_.key().db);
-    if (std::exchange(db_, db) != db) append_command(&commands, {"SELECT", std::to_string(db)});
+    append_select(static_cast<int>(file_.key().db), &db_, &commands);
     if (found.value() == RdbFile::Found::kLargeKey) {
       file_.want(RdbPiece::Wanted::kStandard);
       append_command(&commands, {"UNLINK", file_.key().name});

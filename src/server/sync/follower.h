@@ -139,7 +139,7 @@ class Follower {
 
   State state_ = State::kBegins;
   std::vector<Shard*> shards_;
-  std::string id_, mark_;
+  std::string id_;
   std::vector<std::unique_ptr<CommittedCommands>> logs_;  // of its shards
   uint64_t log_bytes_ = 0;                                // when the copy began
   std::shared_ptr<RdbExport> copy_;

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "replica/shard.h"
-#include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
 #include "server/sync/follower_modules.h"
 #include "store/rdb/rdb_codec.h"
@@ -225,10 +224,8 @@ std::string RdbExport::expiring_hash(std::string_view key, std::string value) {
   if (dialect_ == RdbDialect::kValkey9) return for_valkey_9(value);
   std::vector<FieldExpiry> expiries;
   value = for_redis_7_0(value, &expiries);
-  if (std::exchange(expiring_db_, db_) != db_) {
-    append_command(&expiries_, {"SELECT", std::to_string(db_)});
-  }
-  EffectCommands(false).append_expiries(key, expiries, &expiries_);
+  append_select(db_, &expiring_db_, &expiries_);
+  EffectCommands::append_expiries(key, expiries, &expiries_);
   return value;
 }
 

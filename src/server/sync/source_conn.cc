@@ -11,6 +11,7 @@
 #include "base/text/quoted.h"
 #include "base/types.h"
 #include "resp/protocol/append_command.h"
+#include "server/sync/effect_commands.h"
 
 namespace holdfast {
 namespace {
@@ -208,16 +209,10 @@ void SourceConn::closed() {
 
 // False: there is nothing to be made of what was read.
 bool SourceConn::advance() {
-  std::string reply;
   switch (phase_) {
     case Phase::kGreets:
-      if (!take_reply(&reply)) return false;
-      answered(reply);
-      return true;
     case Phase::kWaitsForCopy:
-      if (!take_reply(&reply)) return false;
-      expect_copy(reply);
-      return true;
+      return take_reply();
     case Phase::kCopies:
       if (raw_.size() < look_from_ && !std::exchange(stream_->looks_again, false)) return false;
       return take_some();
@@ -232,11 +227,13 @@ bool SourceConn::advance() {
   return false;
 }
 
-bool SourceConn::take_reply(std::string* reply) {
+bool SourceConn::take_reply() {
   std::string_view input = raw_;
-  *reply = SyncReader::take_line(&input);
+  const std::string reply(SyncReader::take_line(&input));
   raw_.erase(0, raw_.size() - input.size());
-  return !reply->empty();
+  if (reply.empty()) return false;
+  phase_ == Phase::kGreets ? answered(reply) : expect_copy(reply);
+  return true;
 }
 
 void SourceConn::refuse(std::string why) {
@@ -318,16 +315,14 @@ void SourceConn::consume(size_t size) {
 bool SourceConn::take_some() {
   std::string_view input = raw_;
   const size_t made_before = made_.size();
-  size_t enough = made_before + kReadBytes;
-  while (phase_ == Phase::kCopies && made_.size() < enough) {
+  while (phase_ == Phase::kCopies && made_.size() < made_before + kReadBytes) {
     const Result<RdbFile::Found> found = file_.next(&input);
     if (!found.ok()) {
       refuse("its copy: " + found.status().message());
       return false;
     }
-    if (found.value() == RdbFile::Found::kNothing) {
-      enough = 0;
-    } else if (found.value() == RdbFile::Found::kEnd) {
+    if (found.value() == RdbFile::Found::kNothing) break;
+    if (found.value() == RdbFile::Found::kEnd) {
       sync_.skip_file();
       phase_ = Phase::kCompletes;
     } else if (receives()) {
@@ -362,10 +357,7 @@ void SourceConn::take_key(bool large) {
     why = "it is damaged";
   }
   if (!why.empty()) return leave_out(why);
-  if (key.db != db_) {
-    db_ = key.db;
-    append_command(&made_, {"SELECT", std::to_string(db_)});
-  }
+  append_select(static_cast<int>(key.db), &db_, &made_);
   if (large) return append_command(&made_, {"UNLINK", key.name});
   ++stream_->copied;
   append_command(&made_, key_.words);

@@ -119,7 +119,7 @@ class SourceConn final : public Conn, private ConnHandler {
   bool waits_to_load() const { return stream_->state == SourceStream::State::kReceived; }
   void call_soon();
   bool advance();
-  bool take_reply(std::string* reply);
+  bool take_reply();
   void answered(std::string_view reply);
   void begin_copy(std::string_view reply);
   void go_on();
@@ -156,7 +156,7 @@ class SourceConn final : public Conn, private ConnHandler {
   std::string behind_;   // what came after the copy that is being loaded
   RdbFile file_;
   RdbKeyCommand key_;
-  uint64_t db_ = 0;
+  int db_ = 0;
   Lifetime lifetime_;
 };
 

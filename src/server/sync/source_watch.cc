@@ -65,30 +65,27 @@ void SourceWatch::take_line(const std::string& line, const std::optional<Positio
 
 void SourceWatch::take_fields(const std::optional<Position>& at) {
   auto fields = std::exchange(fields_, {});
-  const auto field = [&fields](const std::string& name) -> std::string_view {
-    return fields[name];
-  };
-  members_ = field("group_members");
+  members_ = fields["group_members"];
   constexpr size_t kMaxLineageBytes = 2048;
   lineage_.clear();
   for (const char* name : {"run_id", "master_replid", "group_members", "source_lineage"}) {
-    if (lineage_.find(field(name)) == lineage_.npos) lineage_.append(" ").append(field(name));
+    if (lineage_.find(fields[name]) == lineage_.npos) lineage_.append(" ").append(fields[name]);
   }
   if (lineage_.size() > kMaxLineageBytes) lineage_.resize(kMaxLineageBytes);
-  const bool asked_of_cluster = std::exchange(in_cluster_, field("cluster_enabled") == "1");
-  const bool has_all_slots =
-      field("cluster_size") == "1" && field("cluster_slots_assigned") == std::to_string(kSlotCount);
+  const bool asked_of_cluster = std::exchange(in_cluster_, fields["cluster_enabled"] == "1");
+  const bool has_all_slots = fields["cluster_size"] == "1" &&
+                             fields["cluster_slots_assigned"] == std::to_string(kSlotCount);
   part_of_cluster_ = in_cluster_ && asked_of_cluster && !has_all_slots;
-  if (field("master_link_status") != "down") {
+  if (fields["master_link_status"] != "down") {
     cut_off_at_ = 0;
   } else if (cut_off_at_ == 0) {
     cut_off_at_ = ticks_;
   }
   if (!at) return;
   // Holdfast has a stream for each follower, and tells no offset while it lags in sending.
-  const std::string_view told = field("holdfast_version").empty()
-                                    ? field("master_repl_offset")
-                                    : field("stream_offset_" + std::string(at->stream_id));
+  const std::string_view told = fields["holdfast_version"].empty()
+                                    ? fields["master_repl_offset"]
+                                    : fields["stream_offset_" + std::string(at->stream_id)];
   if (!told.empty() && current_at_ < 0) current_at_ = asked_at_;
   uint64_t offset = 0;
   if (parse_number(told, &offset) == std::errc() && samples_.size() < kMostSamples) {

@@ -72,7 +72,7 @@ TEST_CASE("effect commands: a script reports every error but that of an unknown 
   REQUIRE(f.run({"HSET", "h", "f", "v"}) == ":1\r\n");
   const auto field_expires = [](int64_t at_ms) {
     std::string sent;
-    EffectCommands(false).append_expiries("h", {{at_ms, "f"}}, &sent);
+    EffectCommands::append_expiries("h", {{at_ms, "f"}}, &sent);
     return sent;
   };
   const auto defines = [](std::vector<std::string_view> words) {
