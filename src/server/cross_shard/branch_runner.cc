@@ -8,7 +8,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include "base/assert.h"
 #include "base/mutant.h"
 #include "replica/transport/message_codec.h"
 #include "resp/protocol/reply_framer.h"
@@ -19,12 +18,6 @@
 
 namespace holdfast {
 namespace {
-
-using KeyNames = std::set<std::pair<DbId, std::string_view>>;
-
-void add_names(const ShardCall& call, KeyNames* names) {
-  for (const LockedKey& key : call.keys) names->emplace(key.db, key.name);
-}
 
 bool has_command(const ShardCall& call) {
   return call.kind <= ShardCall::kRunWithLent || call.kind == ShardCall::kReadAll;
@@ -246,21 +239,21 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
       return std::string(kTooLargeForShards);
     }
     front.pubsub().hold();
-    results->push_back(try_call(shard, call, work));
-    count_result(results->back().effects.size());
+    const CallResult& result = results->emplace_back(try_call(shard, call, work));
+    count_result(result.effects.size());
     const std::string messages = front.pubsub().take_held();
     std::vector<Published> relayed = front.relay().take_pending();
     std::string cut_short = host_.executor.take_cut_short();
     if (is_one_of_several(call) && cut_short == errors::kValueTooLarge)
       cut_short = kTooLargeForShards;
     if (!cut_short.empty() && !mutant(Mutant::kRefuseSettlement)) return cut_short;  // T10
-    if (results->back().missing.empty()) {  // Otherwise the call will be made again.
+    if (result.missing.empty()) {  // Otherwise the call will be made again.
       work.messages += messages;
       std::ranges::move(relayed, std::back_inserter(work.relayed));
     }
-    if (call.brief) brief_bytes += results->back().reply.size() + results->back().effects.size();
-    if (work.effects.size() > work.most_bytes ||
-        results->back().effects.size() > Drafts::kMaxBytes || brief_bytes > kMostBriefBytes) {
+    if (call.brief) brief_bytes += result.reply.size() + result.effects.size();
+    if (work.effects.size() > work.most_bytes || result.effects.size() > Drafts::kMaxBytes ||
+        brief_bytes > kMostBriefBytes) {
       return std::string(kTooLargeForShards);
     }
   }
@@ -319,8 +312,8 @@ CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWor
     work.effects += tried_;
     return result;
   }
-  KeyNames own, lent;
-  add_names(call, &own);
+  std::set<std::pair<DbId, std::string_view>> own, lent;
+  for (const LockedKey& key : call.keys) own.emplace(key.db, key.name);
   visit_effects(call.effects, shard.keyspace(),
                 [&lent](const Effect& effect) { lent.emplace(effect.db, effect.key.bytes); });
   std::erase_if(result.missing, [&](const LockedKey& key) {

@@ -1,7 +1,6 @@
 // See request_group.h.
 #include "server/cross_shard/request_group.h"
 
-#include <algorithm>
 #include <new>
 #include <utility>
 

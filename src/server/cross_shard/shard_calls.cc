@@ -68,8 +68,8 @@ bool is_any_of(const Command& command, std::initializer_list<std::string_view> n
 
 }  // namespace
 
-ShardId ShardCalls::shard_of(const LockedKey& key) {
-  return attempt_.shard_of(owning_slot(key.db, slot_of(key.name)));
+ShardId ShardCalls::shard_of(DbId db, std::string_view key) {
+  return attempt_.shard_of(owning_slot(db, slot_of(key)));
 }
 
 ShardCalls::KeysByShard ShardCalls::by_shard(const auto& keys) {
@@ -113,12 +113,7 @@ std::optional<bool> ShardCalls::check_watch(std::string_view watcher, Words name
 ShardCalls::Reply ShardCalls::run(const Command& command, Words args, bool defers) {
   std::vector<FoundKey> found;
   if (!find_keys(command.spec, args, &found)) found.clear();  // The handler says what is wrong.
-  const auto locked = [&](const FoundKey& key) {
-    return LockedKey{how_.db, std::string(args[key.index]), needs_exclusive_lock(command, key)};
-  };
-  const auto shard_at = [&](const FoundKey& key) {
-    return attempt_.shard_of(owning_slot(how_.db, slot_of(args[key.index])));
-  };
+  const auto shard_at = [&](const FoundKey& key) { return shard_of(how_.db, args[key.index]); };
   ShardId at = attempt_.id().home;
   if (command.full_name == "spublish") at = attempt_.shard_of(slot_of(args[1]));
   if (!found.empty()) at = shard_at(found[0]);
@@ -129,7 +124,9 @@ ShardCalls::Reply ShardCalls::run(const Command& command, Words args, bool defer
   }
   std::vector<LockedKey> keys;
   keys.reserve(found.size());
-  for (const FoundKey& key : found) keys.push_back(locked(key));
+  for (const FoundKey& key : found) {
+    keys.push_back({how_.db, std::string(args[key.index]), needs_exclusive_lock(command, key)});
+  }
   if (!spans && !uses_unnamed_keys(command, args, 0)) {
     if (defers) {
       ShardCall deferred = call_of(ShardCall::kRun, std::move(keys), args);
@@ -320,9 +317,8 @@ ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
 }
 
 ShardCalls::Reply ShardCalls::cut(const Cut& how, Words args) {
-  const auto all = cut_by_keys<ShardId>(args, how.step, how.tail, [this](std::string_view key) {
-    return attempt_.shard_of(owning_slot(how_.db, slot_of(key)));
-  });
+  const auto place_of = [this](std::string_view key) { return shard_of(how_.db, key); };
+  const auto all = cut_by_keys<ShardId>(args, how.step, how.tail, place_of);
   std::map<ShardId, std::string> replies;
   for (const auto& [shard, part] : all.part_of) {
     if (Reply reply = ask(all.parts[part].words)) replies[shard] = std::move(*reply);

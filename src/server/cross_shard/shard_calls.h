@@ -50,13 +50,11 @@ class ShardCalls {
   using KeysByShard = std::map<ShardId, std::vector<LockedKey>>;
   struct Cut;
 
-  Reply ask(std::initializer_list<std::string_view> words, bool defers = false) {
-    return ask(std::vector(words), defers);
-  }
   Reply ask(const std::vector<std::string_view>& words, bool defers = false);
   // Returns whether all are known, and is stuck otherwise.
   bool need(const auto&... replies) { return !(stuck_ = stuck_ || (!replies || ...)); }
-  ShardId shard_of(const LockedKey& key);
+  ShardId shard_of(DbId db, std::string_view key);
+  ShardId shard_of(const LockedKey& key) { return shard_of(key.db, key.name); }
   KeysByShard by_shard(const auto& keys);
   ShardCall call_of(ShardCall::Kind kind, std::vector<LockedKey> keys, Words words,
                     std::string effects = {}) const;

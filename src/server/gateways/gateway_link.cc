@@ -191,8 +191,7 @@ void GatewayLink::turn_away() {
   session_.request.end();
   session_.reply.error(kSendApart);
   session_.flush_soon();
-  turns_away_ = client_ != 0;
-  if (turns_away_) away_.insert(client_);
+  if (client_ != 0) away_.insert(client_);
   if (away_.size() > kMostClients) session_.close_now("it resumes none of its clients");
 }
 

@@ -41,13 +41,12 @@ class GatewayLink {
   void enter(uint64_t client) {
     is_shared_ = true;
     client_ = client;
-    turns_away_ = !away_.empty() && away_.contains(client);
   }
   void resume(uint64_t client) {
+    is_shared_ = true;
     away_.erase(client);
-    enter(client_);
   }
-  bool turns_away() const { return turns_away_; }
+  bool turns_away() const { return !away_.empty() && away_.contains(client_); }
   // The session's request has not run, and does not count as refused.
   void turn_away();
 
@@ -59,7 +58,7 @@ class GatewayLink {
 
   Session& session_;
   Server& server_;
-  bool is_shared_ = false, turns_away_ = false;
+  bool is_shared_ = false;
   uint64_t client_ = 0;
   std::unordered_set<uint64_t> away_;
 };
