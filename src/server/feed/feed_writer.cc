@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/probe_room.h"
 #include "base/text/quoted.h"
+#include "resp/command_table.h"
 #include "store/glob.h"
 #include "store/types/stream/stream.h"
 #include "store/types/stream/stream_effects.h"
@@ -22,10 +23,7 @@ constexpr size_t kMostEntry = 1 << 30;  // with more in it, changes are told wit
 std::string first_word(std::string_view commands) {
   const size_t size_at = commands.find('$');
   const size_t at = commands.find('\n', size_at) + 1;
-  std::string word(commands.substr(at, commands.find('\r', at) - at));
-  std::ranges::transform(word, word.begin(),
-                         [](char c) { return c >= 'A' && c <= 'Z' ? char(c + 'a' - 'A') : c; });
-  return word;
+  return lower_case(commands.substr(at, commands.find('\r', at) - at));
 }
 
 // What is large is shared with the log.
@@ -218,10 +216,9 @@ bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool f
   constexpr size_t kCheapBytes = 1 << 20, kFewKeys = 4096;  // either takes a few milliseconds
   Keyspace& keyspace = shard.keyspace();
   const DbId db = effect.db;
-  SlotRange range{0, kSlotCount - 1};
-  const bool whole_database = effect.type == EffectType::kFlushDb;
-  if (!whole_database && !parse_slots_image(effect.value, &range)) return false;
-  const SlotSet slots = slot_set({range}), held = slots & shards_.slots_of(shard);
+  const std::optional<SlotRange> range = emptied_slots(effect, db);
+  if (!range) return false;
+  const SlotSet slots = slot_set({*range}), held = slots & shards_.slots_of(shard);
   SlotSet by_key = slots & slots_of_others(keyspace, db);
   std::set<std::string> streams;
   size_t bytes = 0;
@@ -237,6 +234,7 @@ bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool f
     });
   }
   // Redis has no command that empties slots, so a follower has to be sent each key.
+  const bool whole_database = effect.type == EffectType::kFlushDb;
   if (whole_database && (followed || keyspace.size(db) <= kFewKeys)) by_key = slots;
   std::vector<std::string> keys;
   if (bytes < kCheapBytes || shard.entry_bytes() > kMostEntry ||

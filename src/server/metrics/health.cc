@@ -34,14 +34,12 @@ class Finder {
     look_for_coordinators();
     look_at_certificate();
     look_at_process();
-    for (const Problem& problem : server_.source().problems()) add(problem.name, problem.text);
-    for (const Problem& problem : server_.followers().problems()) add(problem.name, problem.text);
+    add(server_.source().problems());
+    add(server_.followers().problems());
     look_at_memory();
-    if (const CrossShard* transactions = server_.cross_shard()) {
-      for (const Problem& problem : transactions->problems()) add(problem.name, problem.text);
-    }
+    if (const CrossShard* transactions = server_.cross_shard()) add(transactions->problems());
     if (ClusterAdmin* admin = server_.hooks().admin; admin != nullptr && admin->leads()) {
-      for (Problem& problem : admin->problems()) found_.push_back(std::move(problem));
+      add(admin->problems());
       for (const ClusterShard& shard : admin->map().shards) look_at_copies(shard);
     }
     return std::move(found_);
@@ -169,8 +167,7 @@ class Finder {
     if (const auto hidden = password_hidden_by_shared(server_.options(), shared)) {
       add(hidden->name, hidden->text);
     }
-    if (!server_.hooks().problems) return;
-    for (const Problem& problem : server_.hooks().problems()) add(problem.name, problem.text);
+    if (server_.hooks().problems) add(server_.hooks().problems());
   }
 
   void look_at_certificate() {
@@ -185,6 +182,9 @@ class Finder {
 
   void add(const std::string& name, const std::string& text) {
     found_.push_back({of_ + name, of_ + text});
+  }
+  void add(const std::vector<Problem>& problems) {
+    for (const Problem& problem : problems) add(problem.name, problem.text);
   }
 
   Server& server_;

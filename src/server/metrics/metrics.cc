@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/text/plain_text.h"
-#include "resp/command_table.h"
 #include "server/metrics/memory_report.h"
 
 namespace holdfast {

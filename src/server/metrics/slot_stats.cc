@@ -1,7 +1,6 @@
 // See slot_stats.h.
 #include "server/metrics/slot_stats.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/codec.h"
