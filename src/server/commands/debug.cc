@@ -37,8 +37,6 @@ void set_active_expire(CommandContext& c) {
   c.reply.ok();
 }
 
-void reload(CommandContext& c) { wait_for_checkpoint(c); }
-
 void cool(CommandContext& c) {
   constexpr int64_t kNoHurryUs = 60'000'000;
   const auto cool_all = [](Shard& shard) {
@@ -235,7 +233,7 @@ constexpr CommandSpec kDebugSubcommands[] = {
               "map, attrib, push, verbatim, true or false.",
               "type"),
     debug_row("quicklist-packed-threshold", 3, packed_threshold, "Has no effect.", "size"),
-    debug_row("reload", -2, reload, "Waits for a checkpoint."),
+    debug_row("reload", -2, wait_for_checkpoint, "Waits for a checkpoint."),
     debug_row("set-active-expire", 3, set_active_expire,
               "Sets whether expired keys are erased in the background.", "<0 | 1>"),
     debug_row("sleep", 3, sleep_caller, "Makes this connection wait. Decimals are allowed.",

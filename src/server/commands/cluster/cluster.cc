@@ -20,13 +20,11 @@
 namespace holdfast {
 namespace {
 
-void disabled(CommandContext& c) { c.fail("ERR This instance has cluster support disabled"); }
-
 // Null, and the error is replied: this server is no node of a cluster.
 const ClusterMap* cluster(CommandContext& c) {
   const ServerHooks& hooks = c.server.hooks();
   const ClusterMap* map = hooks.cluster_map ? hooks.cluster_map() : nullptr;
-  if (map == nullptr) disabled(c);
+  if (map == nullptr) c.fail("ERR This instance has cluster support disabled");
   return map;
 }
 

@@ -147,11 +147,8 @@ void view_cas(CommandContext& c) {
 // VIEW RECOVER [gone-node ...]
 void view_recover(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
   std::vector<NodeId> gone;
-  for (size_t i = 2; i < c.argc(); ++i) {
-    if (!id_argument(c, i, &gone.emplace_back())) return;
-  }
+  if (admin == nullptr || !id_arguments(c, 2, &gone)) return;
   reply_decided(c, admin->recover(gone));
 }
 

@@ -32,9 +32,9 @@ Devices* own_devices(CommandContext& c, DeviceRecord::Kind kind) {
   return nullptr;
 }
 
-void reply(CommandContext& c, const Status& done) {
-  if (!done.ok()) return c.fail("ERR " + done.message());
-  c.reply.ok();
+void reply_done(ReplyWriter& reply, const Status& done) {
+  if (!done.ok()) return reply.error("ERR " + done.message());
+  reply.ok();
 }
 
 // The device is made even if its client goes away meanwhile.
@@ -44,14 +44,8 @@ void make_own_device(CommandContext& c, Devices& own, const DeviceRecord& device
     *made = prepared.ok() ? own.create(device.name, device.bytes) : prepared;
   });
   session_of(c).wait_until(BlockReason::kSave, [made](ReplyWriter& reply) {
-    const std::optional<Status>& status = *made;
-    if (!status) return false;
-    if (status->ok()) {
-      reply.ok();
-    } else {
-      reply.error("ERR " + status->message());
-    }
-    return true;
+    if (made->has_value()) reply_done(reply, made->value());
+    return made->has_value();
   });
 }
 
@@ -81,10 +75,15 @@ class Known {
   uint64_t since_ = 0;  // the map that says how large it is, and who serves it
 };
 
-void reply_when_known(CommandContext& c, const ClusterAdmin& admin, const DeviceRecord& device) {
+// Has the coordinators carry out an order for the device, and replies when that is known.
+void order_and_wait(CommandContext& c, const ShardOrder& order, const DeviceRecord& device) {
   constexpr int64_t kMostMs = 10'000;
-  const auto look = [&admin, known = Known(admin, device)](ReplyWriter& reply) mutable {
-    if (!admin.leads()) {
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  const Status decided = admin->carry_out(order).status();
+  if (!decided.ok()) return reply_done(c.reply, decided);
+  const auto look = [admin, known = Known(*admin, device)](ReplyWriter& reply) mutable {
+    if (!admin->leads()) {
       reply.error("CLUSTERDOWN This coordinator does not lead any more");
       return true;
     }
@@ -113,16 +112,8 @@ Device* named_device(CommandContext& c, DeviceRecord::Kind kind) {
 }
 
 void make_device(CommandContext& c, const DeviceRecord& device) {
-  if (c.server.hooks().admin == nullptr) {
-    Devices* own = own_devices(c, device.kind);
-    if (own != nullptr) make_own_device(c, *own, device);
-    return;
-  }
-  ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
-  const Status made = admin->carry_out(MakeDevice{device}).status();
-  if (!made.ok()) return reply(c, made);
-  reply_when_known(c, *admin, device);
+  if (c.server.hooks().admin != nullptr) return order_and_wait(c, MakeDevice{device}, device);
+  if (Devices* own = own_devices(c, device.kind)) make_own_device(c, *own, device);
 }
 
 void drop_device(CommandContext& c, const DeviceRecord& device) {
@@ -130,22 +121,16 @@ void drop_device(CommandContext& c, const DeviceRecord& device) {
     ClusterAdmin* admin = leading_admin(c);
     if (admin != nullptr) reply_decided(c, admin->carry_out(DropDevice{device}).status());
   } else if (Devices* own = own_devices(c, device.kind); own != nullptr) {
-    if (named_device(c, device.kind) != nullptr) reply(c, own->drop(device.name));
+    if (named_device(c, device.kind) != nullptr) reply_done(c.reply, own->drop(device.name));
   }
 }
 
 // A primary that misses a smaller size would not erase what it cuts off.
 void resize_device(CommandContext& c, const DeviceRecord& device) {
-  if (c.server.hooks().admin == nullptr) {
-    Devices* own = own_devices(c, device.kind);
-    if (own == nullptr || named_device(c, device.kind) == nullptr) return;
-    return reply(c, own->resize(device.name, device.bytes));
-  }
-  ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
-  const Status resized = admin->carry_out(ResizeDevice{device}).status();
-  if (!resized.ok()) return reply(c, resized);
-  reply_when_known(c, *admin, device);
+  if (c.server.hooks().admin != nullptr) return order_and_wait(c, ResizeDevice{device}, device);
+  Devices* own = own_devices(c, device.kind);
+  if (own == nullptr || named_device(c, device.kind) == nullptr) return;
+  reply_done(c.reply, own->resize(device.name, device.bytes));
 }
 
 bool list_devices(CommandContext& c, DeviceRecord::Kind kind, std::vector<DeviceRecord>* all) {

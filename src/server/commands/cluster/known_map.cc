@@ -44,10 +44,32 @@ bool id_argument(CommandContext& c, size_t i, uint32_t* id) {
   return true;
 }
 
+bool id_arguments(CommandContext& c, size_t first, std::vector<uint32_t>* ids) {
+  for (size_t i = first; i < c.argc(); ++i) {
+    if (!id_argument(c, i, &ids->emplace_back())) return false;
+  }
+  return true;
+}
+
 bool off_argument(CommandContext& c, size_t i, bool* off) {
   *off = c.argc() == i + 1 && c.is(i, "off");
   if (*off || c.argc() == i) return true;
   return refuse(c);
+}
+
+bool bind_shard(CommandContext& c, size_t i) {
+  if (i == 0) {
+    if (c.server.shards().all().size() <= 1) return true;
+    return refuse(c, "ERR this server hosts several shards; name one of them");
+  }
+  int64_t id = 0;
+  if (!c.integer_between(i, 0, UINT32_MAX, &id)) return false;
+  Shard* asked = c.server.router().find_hosted(static_cast<ShardId>(id));
+  if (asked == nullptr) {
+    return refuse(c, "ERR this server does not host shard " + std::to_string(id));
+  }
+  c.bind_all(*asked);
+  return true;
 }
 
 void reply_decided(CommandContext& c, const Status& done) {

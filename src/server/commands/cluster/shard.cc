@@ -14,7 +14,6 @@
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/cluster/shard_moves.h"
-#include "server/commands/cluster/which_shard.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"

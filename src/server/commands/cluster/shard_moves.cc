@@ -62,11 +62,8 @@ void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
 // SHARD JOIN [node ...]
 void shard_join(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
   JoinShard join;
-  for (size_t i = 2; i < c.argc(); ++i) {
-    if (!id_argument(c, i, &join.nodes.emplace_back())) return;
-  }
+  if (admin == nullptr || !id_arguments(c, 2, &join.nodes)) return;
   carry_out(c, *admin, join, true);
 }
 
@@ -77,9 +74,7 @@ void shard_leave(CommandContext& c) {
   if (admin == nullptr || !id_argument(c, 2, &leave.shard)) return;
   if (c.argc() > 3 && c.is(3, "lost")) {
     LoseShard lose{leave.shard, {}};
-    for (size_t i = 4; i < c.argc(); ++i) {
-      if (!id_argument(c, i, &lose.nodes.emplace_back())) return;
-    }
+    if (!id_arguments(c, 4, &lose.nodes)) return;
     return carry_out(c, *admin, lose, true);
   }
   if (!off_argument(c, 3, &leave.off)) return;
@@ -92,9 +87,7 @@ void shard_rescue(CommandContext& c) {
   RescueShard rescue;
   if (admin == nullptr || !id_argument(c, 2, &rescue.shard)) return;
   if (!c.is(3, "lost")) return c.fail();
-  for (size_t i = 4; i < c.argc(); ++i) {
-    if (!id_argument(c, i, &rescue.nodes.emplace_back())) return;
-  }
+  if (!id_arguments(c, 4, &rescue.nodes)) return;
   const Result<uint64_t> left = admin->carry_out(rescue);
   if (!left.ok()) return reply_decided(c, left.status());
   c.observe(c.shard().last_seq());
