@@ -1,10 +1,13 @@
 // Fields that expire: HEXPIRE and its like, as Redis 7.4 has them.
 //
 // As with keys, effects carry points in time, and a point that has passed deletes at once.
+#include <span>
 #include <string>
 
 #include "base/clock.h"
+#include "server/commands/data/expiry.h"
 #include "server/commands/data/hashes.h"
+#include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
 #include "store/distinct_names.h"
 #include "store/types/hash.h"
@@ -22,29 +25,13 @@ constexpr int64_t kNotMet = 0;
 constexpr int64_t kDone = 1;
 constexpr int64_t kFieldDeleted = 2;
 
-enum class FieldCondition : uint8_t { kNone, kIfNone, kIfAny, kIfLater, kIfEarlier };
-
-// `current` 0: no expiry.
-bool allows(FieldCondition condition, int64_t current, int64_t at_ms) {
-  switch (condition) {
-    case FieldCondition::kNone:
-      return true;
-    case FieldCondition::kIfNone:
-      return current == 0;
-    case FieldCondition::kIfAny:
-      return current != 0;
-    case FieldCondition::kIfLater:
-      return current != 0 && at_ms > current;
-    case FieldCondition::kIfEarlier:
-      return current == 0 || at_ms < current;
-  }
-  return true;
-}
+// The arguments that name fields. For HSETEX, each is followed by its value.
+using FieldArguments = std::span<const std::string_view>;
 
 // FIELDS numfields field [field ...] from argument `at` to the end. False when an error was
 // replied; `count_error` is about the number.
 bool parse_last_fields(
-    CommandContext& c, size_t at,
+    CommandContext& c, size_t at, FieldArguments* named,
     std::string_view count_error = "ERR Number of fields must be a positive integer") {
   if (!c.is(at, "fields")) {
     return refuse(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
@@ -53,7 +40,8 @@ bool parse_last_fields(
   if (at + 1 >= c.argc() || !parse_int64(c.args[at + 1], &count) || count < 1) {
     return refuse(c, count_error);
   }
-  if (static_cast<uint64_t>(count) == c.argc() - at - 2) return true;
+  *named = c.args.subspan(at + 2);
+  if (static_cast<uint64_t>(count) == named->size()) return true;
   return refuse(c, "ERR The `numfields` parameter must match the number of arguments");
 }
 
@@ -63,28 +51,21 @@ bool parse_field_time(CommandContext& c, size_t i, int64_t base_ms, int64_t unit
   if (!c.integer(i, at_ms)) return false;
   if (*at_ms < 0) return refuse(c, "ERR invalid expire time, must be >= 0");
   if (*at_ms > kMaxTimeMs / unit_ms || *at_ms * unit_ms > kMaxTimeMs - base_ms) {
-    return refuse(c, "ERR invalid expire time in '" + c.command.full_name + "' command");
+    return refuse(c, invalid_expire_time(c));
   }
   *at_ms = *at_ms * unit_ms + base_ms;
   return true;
-}
-
-FieldCondition parse_field_condition(CommandContext& c) {
-  if (c.is(3, "nx")) return FieldCondition::kIfNone;
-  if (c.is(3, "xx")) return FieldCondition::kIfAny;
-  if (c.is(3, "gt")) return FieldCondition::kIfLater;
-  return c.is(3, "lt") ? FieldCondition::kIfEarlier : FieldCondition::kNone;
 }
 
 void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   int64_t at_ms;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered || !parse_field_time(c, 2, base_ms, unit_ms, &at_ms)) return;
-  const FieldCondition condition = parse_field_condition(c);
-  const size_t fields_at = condition == FieldCondition::kNone ? 3 : 4;
-  if (!parse_last_fields(c, fields_at, "ERR Parameter `numFields` should be greater than 0"))
-    return;
-  const size_t first = fields_at + 2;
+  ExpiryCondition condition;
+  const bool conditional = condition.take(c, 3);
+  FieldArguments named;
+  constexpr std::string_view kNoCount = "ERR Parameter `numFields` should be greater than 0";
+  if (!parse_last_fields(c, conditional ? 4 : 3, &named, kNoCount)) return;
 
   const bool passed = c.has_passed(at_ms);
   const uint64_t size = hash.size();
@@ -92,15 +73,14 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   std::string& operands = c.operands();
   LiveFields fields(c, hash.object);
   DistinctNames done = no_names(c);  // a field that is named again is found as it is then
-  const bool remembers = c.argc() - first > 1 && (passed || condition != FieldCondition::kNone);
-  c.reply.array(c.argc() - first);
-  for (size_t i = first; i < c.argc(); ++i) {
-    const std::string_view field = c.args[i];
+  const bool remembers = named.size() > 1 && (passed || conditional);
+  c.reply.array(named.size());
+  for (const std::string_view field : named) {
     auto current = fields.expiry(field);
     if (remembers && done.find(field)) current = passed ? std::nullopt : std::optional(at_ms);
     if (!current) {
       c.reply.integer(kNoField);
-    } else if (!allows(condition, *current, at_ms)) {
+    } else if (!condition.allows(*current, at_ms)) {
       c.reply.integer(kNotMet);
     } else {
       if (!passed) put_varint(operands, static_cast<uint64_t>(at_ms));
@@ -118,12 +98,12 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
 
 void tell(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
-  if (hash.answered || !parse_last_fields(c, 2)) return;
-  constexpr size_t kFirst = 4;
+  FieldArguments named;
+  if (hash.answered || !parse_last_fields(c, 2, &named)) return;
   LiveFields fields(c, hash.object);
-  c.reply.array(c.argc() - kFirst);
-  for (size_t i = kFirst; i < c.argc(); ++i) {
-    const auto at_ms = fields.expiry(c.args[i]);
+  c.reply.array(named.size());
+  for (const std::string_view field : named) {
+    const auto at_ms = fields.expiry(field);
     if (!at_ms) {
       c.reply.integer(kNoField);
     } else {
@@ -144,21 +124,21 @@ void hpexpiretime_command(CommandContext& c) { tell(c, 0, 1); }
 
 void hpersist_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
-  if (hash.answered || !parse_last_fields(c, 2)) return;
-  constexpr size_t kFirst = 4;
+  FieldArguments named;
+  if (hash.answered || !parse_last_fields(c, 2, &named)) return;
   std::string& operands = c.operands();
   DistinctNames done = no_names(c);
   LiveFields fields(c, hash.object);
-  c.reply.array(c.argc() - kFirst);
-  for (size_t i = kFirst; i < c.argc(); ++i) {
-    const auto at_ms = fields.expiry(c.args[i]);
-    if (!at_ms || *at_ms == 0 || done.find(c.args[i])) {
+  c.reply.array(named.size());
+  for (const std::string_view field : named) {
+    const auto at_ms = fields.expiry(field);
+    if (!at_ms || *at_ms == 0 || done.find(field)) {
       c.reply.integer(at_ms ? kNoExpiry : kNoField);
       continue;
     }
-    if (c.argc() - kFirst > 1) done.insert(c.args[i]);
+    if (named.size() > 1) done.insert(field);
     put_varint(operands, 0);
-    put_bytes(operands, c.args[i]);
+    put_bytes(operands, field);
     c.reply.integer(kDone);
   }
   if (operands.empty()) return;
@@ -173,44 +153,40 @@ void hpersist_command(CommandContext& c) {
 
 // What stands around the fields, in any order.
 struct FieldOptions {
-  enum class Expiry : uint8_t { kNone, kAt, kKeep, kPersist };
-
-  Expiry expiry = Expiry::kNone;
+  unsigned expiry = 0;  // one of kTakesTime, kKeepTtl and kPersist; 0: not given
   int64_t at_ms = 0;
   bool if_none = false, if_all = false;      // of the fields are there
   bool if_absent = false, if_there = false;  // the key is
-  size_t first = 0, count = 0;  // arguments: the fields, each with its value if it has one
+  FieldArguments named;
+
+  bool has_time() const { return (expiry & kTakesTime) != 0; }
 };
 
 // "FIELDS numfields" at `i`, each with `width` arguments. False when an error was replied.
 bool parse_fields(CommandContext& c, size_t* i, size_t width, FieldOptions* options) {
   int64_t count = 0;
-  if (options->first != 0) return refuse(c, "ERR FIELDS keyword specified multiple times");
+  if (!options->named.empty()) return refuse(c, "ERR FIELDS keyword specified multiple times");
   if (*i + 1 >= c.argc() || !parse_int64(c.args[*i + 1], &count) || count < 1) {
     return refuse(c, "ERR invalid number of fields");
   }
-  options->first = *i + 2;
-  options->count = static_cast<size_t>(count);
-  if (options->count > (c.argc() - options->first) / width) return refuse(c, wrong_arity(c));
-  *i = options->first + options->count * width - 1;
+  const FieldArguments rest = c.args.subspan(*i + 2);
+  if (static_cast<size_t>(count) > rest.size() / width) return refuse(c, wrong_arity(c));
+  options->named = rest.first(static_cast<size_t>(count) * width);
+  *i += 1 + options->named.size();
   return true;
 }
 
 // `other`: KEEPTTL or PERSIST, as the command has it.
 bool parse_expiry(CommandContext& c, size_t* i, std::string_view other, FieldOptions* options) {
-  using Expiry = FieldOptions::Expiry;
-  if (options->expiry != Expiry::kNone) {
+  if (options->expiry != 0) {
     return refuse(c, "ERR Only one of EX, PX, EXAT, PXAT or " + std::string(other) +
                          " arguments can be specified");
   }
-  if (c.is(*i, other)) {
-    options->expiry = other == "KEEPTTL" ? Expiry::kKeep : Expiry::kPersist;
-    return true;
-  }
-  const bool seconds = c.is(*i, "EX") || c.is(*i, "EXAT");
-  const bool relative = c.is(*i, "EX") || c.is(*i, "PX");
+  options->expiry = set_option(c, *i);
+  if (!options->has_time()) return true;
+  const bool seconds = (options->expiry & (kEx | kExAt)) != 0;
+  const bool relative = (options->expiry & (kEx | kPx)) != 0;
   if (++*i >= c.argc()) return refuse(c, "ERR missing expire time");
-  options->expiry = Expiry::kAt;
   return parse_field_time(c, *i, relative ? c.now_ms : 0, seconds ? kMsPerSecond : 1,
                           &options->at_ms);
 }
@@ -221,8 +197,7 @@ bool parse_field_options(CommandContext& c, size_t width, FieldOptions* options)
   for (size_t i = 2; i < c.argc(); ++i) {
     if (c.is(i, "FIELDS")) {
       if (!parse_fields(c, &i, width, options)) return false;
-    } else if (c.is(i, "EX") || c.is(i, "PX") || c.is(i, "EXAT") || c.is(i, "PXAT") ||
-               c.is(i, other)) {
+    } else if ((set_option(c, i) & kTakesTime) != 0 || c.is(i, other)) {
       if (!parse_expiry(c, &i, other, options)) return false;
     } else if (sets && (c.is(i, "FNX") || c.is(i, "FXX"))) {
       if (options->if_none || options->if_all) {
@@ -238,20 +213,18 @@ bool parse_field_options(CommandContext& c, size_t width, FieldOptions* options)
       return refuse(c, "ERR unknown argument: " + std::string(c.args[i]));
     }
   }
-  if (options->first != 0) return true;
+  if (!options->named.empty()) return true;
   return refuse(c, "ERR missing FIELDS argument");
 }
 
 // Those of the fields that are there.
-void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options,
-                  size_t width) {
+void erase_fields(CommandContext& c, const Lookup& hash, FieldArguments named, size_t width) {
   const uint64_t size = hash.size();
   LiveFields fields(c, hash.object);
   DistinctNames gone = no_names(c);
   std::string& operands = c.operands();
-  for (size_t i = 0; i < options.count; ++i) {
-    const std::string_view field = c.args[options.first + i * width];
-    if (fields.expiry(field) && gone.add(field)) put_bytes(operands, field);
+  for (size_t i = 0; i < named.size(); i += width) {
+    if (fields.expiry(named[i]) && gone.add(named[i])) put_bytes(operands, named[i]);
   }
   if (operands.empty()) return;
   c.edit(EffectType::kHashDelete, hash.key, operands);
@@ -260,11 +233,10 @@ void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& opt
 }
 
 void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options) {
-  const bool persists = options.expiry == FieldOptions::Expiry::kPersist;
+  const bool persists = options.expiry == kPersist;
   LiveFields fields(c, hash.object);
   std::string& operands = c.operands();
-  for (size_t i = 0; i < options.count; ++i) {
-    const std::string_view field = c.args[options.first + i];
+  for (const std::string_view field : options.named) {
     const auto current = fields.expiry(field);
     if (!current || (persists && *current == 0)) continue;
     put_varint(operands, persists ? 0 : static_cast<uint64_t>(options.at_ms));
@@ -275,12 +247,11 @@ void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& op
   c.notify(NotifyClass::kHash, persists ? "hpersist" : "hexpire", hash.key);
 }
 
-void reply_values(CommandContext& c, const Lookup& hash, const FieldOptions& options, bool once) {
+void reply_values(CommandContext& c, const Lookup& hash, FieldArguments named, bool once) {
   LiveFields fields(c, hash.object);
   DistinctNames seen = no_names(c);
-  c.reply.array(options.count);
-  for (size_t i = 0; i < options.count; ++i) {
-    const std::string_view field = c.args[options.first + i];
+  c.reply.array(named.size());
+  for (const std::string_view field : named) {
     IntScratch scratch;
     const auto value = fields.value(field, scratch);
     if (value && (!once || seen.add(field))) {
@@ -295,8 +266,8 @@ bool condition_holds(CommandContext& c, const Lookup& hash, const FieldOptions& 
   if (hash ? options.if_absent : options.if_there) return false;
   if (!options.if_none && !options.if_all) return true;
   LiveFields fields(c, hash.object);
-  for (size_t i = 0; i < options.count; ++i) {
-    const bool there = fields.expiry(c.args[options.first + 2 * i]).has_value();
+  for (size_t i = 0; i < options.named.size(); i += 2) {
+    const bool there = fields.expiry(options.named[i]).has_value();
     if (there != options.if_all) return false;
   }
   return true;
@@ -304,12 +275,10 @@ bool condition_holds(CommandContext& c, const Lookup& hash, const FieldOptions& 
 
 void hgetdel_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
-  if (hash.answered || !parse_last_fields(c, 2)) return;
-  FieldOptions options;
-  options.first = 4;
-  options.count = c.argc() - options.first;
-  reply_values(c, hash, options, true);
-  erase_fields(c, hash, options, 1);
+  FieldArguments named;
+  if (hash.answered || !parse_last_fields(c, 2, &named)) return;
+  reply_values(c, hash, named, true);
+  erase_fields(c, hash, named, 1);
 }
 
 void hgetex_command(CommandContext& c) {
@@ -317,10 +286,10 @@ void hgetex_command(CommandContext& c) {
   if (!parse_field_options(c, 1, &options)) return;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  const bool passed = options.expiry == FieldOptions::Expiry::kAt && c.has_passed(options.at_ms);
-  reply_values(c, hash, options, passed);
-  if (!hash || options.expiry == FieldOptions::Expiry::kNone) return;
-  if (passed) return erase_fields(c, hash, options, 1);
+  const bool passed = options.has_time() && c.has_passed(options.at_ms);
+  reply_values(c, hash, options.named, passed);
+  if (!hash || options.expiry == 0) return;
+  if (passed) return erase_fields(c, hash, options.named, 1);
   expire_fields(c, hash, options);
 }
 
@@ -331,30 +300,29 @@ void hsetex_command(CommandContext& c) {
   if (hash.answered) return;
   if (!condition_holds(c, hash, options)) return c.reply.integer(0);
   c.reply.integer(1);
-  using Expiry = FieldOptions::Expiry;
   LiveFields fields(c, hash.object);
   std::string expiries;  // setting a field ends its own
   std::string& operands = c.operands();
-  for (size_t i = 0; i < options.count; ++i) {
-    const std::string_view field = c.args[options.first + 2 * i];
+  for (size_t i = 0; i < options.named.size(); i += 2) {
+    const std::string_view field = options.named[i];
     int64_t at_ms = options.at_ms;
-    if (options.expiry == Expiry::kKeep) at_ms = fields.expiry(field).value_or(0);
+    if (options.expiry == kKeepTtl) at_ms = fields.expiry(field).value_or(0);
     if (at_ms != 0) {
       put_varint(expiries, static_cast<uint64_t>(at_ms));
       put_bytes(expiries, field);
     }
     put_bytes(operands, field);
-    put_bytes(operands, c.args[options.first + 2 * i + 1]);
+    put_bytes(operands, options.named[i + 1]);
   }
   c.edit(EffectType::kHashSet, hash.key, operands);
   c.notify(NotifyClass::kHash, "hset", hash.key);
-  if (options.expiry == Expiry::kAt && c.has_passed(options.at_ms)) {
+  if (options.has_time() && c.has_passed(options.at_ms)) {
     // As in Redis, subscribers hear that the fields were set, and then that they were deleted.
-    return erase_fields(c, find_to_change(c, 1, ObjectType::kHash), options, 2);
+    return erase_fields(c, find_to_change(c, 1, ObjectType::kHash), options.named, 2);
   }
   if (expiries.empty()) return;
   c.edit(EffectType::kHashExpire, hash.key, expiries);
-  if (options.expiry == Expiry::kAt) c.notify(NotifyClass::kHash, "hexpire", hash.key);
+  if (options.has_time()) c.notify(NotifyClass::kHash, "hexpire", hash.key);
 }
 
 constexpr std::string_view kPerField = "O(N) where N is the number of specified fields";

@@ -40,14 +40,6 @@ Object* find_unnoticed(CommandContext& c, const KeyRef& key) {
   return object;
 }
 
-// As a read that is no use of it.
-Object* find_untouched(CommandContext& c, size_t i) {
-  const KeyRef key = c.key(i);
-  Object* object = find_unnoticed(c, key);
-  if (object == nullptr) c.notify(NotifyClass::kKeyMiss, "keymiss", key);
-  return object;
-}
-
 // The number of a logical database in argument `i`; replies with the error and returns false when
 // it is none.
 bool database_argument(CommandContext& c, size_t i, int* db) {
@@ -347,6 +339,13 @@ constexpr CommandSpec kKeyCommands[] = {
 };
 
 }  // namespace
+
+const Object* find_untouched(CommandContext& c, size_t i) {
+  const KeyRef key = c.key(i);
+  const Object* object = find_unnoticed(c, key);
+  if (object == nullptr) c.notify(NotifyClass::kKeyMiss, "keymiss", key);
+  return object;
+}
 
 std::string_view type_name(ObjectType type) {
   switch (type) {

@@ -1,5 +1,5 @@
-// What the files of the string family share: the options of SET, GETEX and MSETEX, of which DELEX
-// and INCREX have some.
+// What the files of the string family share: the options of SET, GETEX and MSETEX, of which DELEX,
+// INCREX, HGETEX and HSETEX have some.
 //
 // Times (EX, PX, EXAT, PXAT) become one absolute time in milliseconds before an effect is emitted,
 // so that replicas and recovery need no clock.

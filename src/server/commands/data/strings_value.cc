@@ -6,6 +6,7 @@
 #include <string>
 
 #include "resp/command_table.h"
+#include "server/commands/data/expiry.h"
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
 
@@ -73,7 +74,7 @@ bool time_argument(CommandContext& c, size_t i, unsigned option, int64_t* at_ms)
       return true;
     }
   }
-  return refuse(c, "ERR invalid expire time in '" + c.command.full_name + "' command");
+  return refuse(c, invalid_expire_time(c));
 }
 
 // XXH3 of a string, as DIGEST shows it.

@@ -76,6 +76,9 @@ inline Lookup find_to_change(CommandContext& c, size_t i, ObjectType type,
   return checked_lookup(c, key, c.find_write(key), type, absent);
 }
 
+// Finds the key in argument `i` like find_read(), but does not count that as a use of it.
+const Object* find_untouched(CommandContext& c, size_t i);
+
 // The places from `start` to `stop`, both included and counted from the end when negative, among
 // `size` elements.
 inline RankRange rank_range(int64_t start, int64_t stop, uint64_t size) {
