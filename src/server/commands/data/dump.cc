@@ -4,6 +4,7 @@
 // that decodes to nothing changes nothing.
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -100,33 +101,21 @@ void restore_consumer(CommandContext& c, const KeyRef& key, std::string_view gro
                       const StreamGroup& group, const StreamConsumers::value_type& consumer) {
   const StreamConsumer& state = consumer.second;
   const bool active = state.active_ms != StreamConsumer::kNever;
-  const auto begin_effect = [&](int64_t seen_ms) -> std::string& {
-    std::string& operands = c.operands();
-    put_bytes(operands, group_name);
-    put_bytes(operands, consumer.first);
-    put_varint(operands, static_cast<uint64_t>(seen_ms));
-    return operands;
-  };
   // A claim says when its consumer was seen, and whether it was active at that time.
-  const auto claim = [&](int64_t seen_ms, bool active_then, const StreamId* id) {
-    const StreamPending pending = id != nullptr ? *group.pending.find(*id) : StreamPending{};
-    std::string& operands = begin_effect(seen_ms);
-    put_fixed(operands, static_cast<uint8_t>(active_then));
-    put_varint(operands, static_cast<uint64_t>(pending.delivered_ms));
-    if (id != nullptr) {
-      StreamIdWriter(operands).put(*id);
-      put_varint(operands, pending.deliveries);
-    }
-    c.edit(EffectType::kStreamClaim, key, operands);
+  const auto claim = [&](int64_t seen_ms, bool active_then, int64_t delivered_ms = 0,
+                         std::span<const ClaimedEntry> entries = {}) {
+    emit_claim(c, key, group_name, {consumer.first, seen_ms, active_then, delivered_ms}, entries);
   };
-  c.edit(EffectType::kStreamConsumerCreate, key, begin_effect(state.seen_ms));
+  create_consumer(c, key, group_name, consumer.first, state.seen_ms);
   for (const StreamId& id : group.ids_of(consumer)) {
-    claim(active ? state.active_ms : state.seen_ms, active, &id);
+    const StreamPending& pending = *group.pending.find(id);
+    const ClaimedEntry entry{id, pending.deliveries};
+    claim(active ? state.active_ms : state.seen_ms, active, pending.delivered_ms, {&entry, 1});
   }
   // Followers take each claim of a producer for a message (EffectCommands).
   if (!active || group_name == kStreamProducers) return;
-  if (state.pending.empty()) claim(state.active_ms, true, nullptr);
-  if (state.seen_ms != state.active_ms) claim(state.seen_ms, false, nullptr);
+  if (state.pending.empty()) claim(state.active_ms, true);
+  if (state.seen_ms != state.active_ms) claim(state.seen_ms, false);
 }
 
 void restore_group(CommandContext& c, const KeyRef& key, std::string_view name,

@@ -8,19 +8,6 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kInvalidId =
-    "ERR Invalid stream ID specified as stream command argument";
-
-// `*open`: the end itself is not in the range.
-bool range_end_argument(CommandContext& c, size_t i, uint64_t missing_seq, StreamId* id,
-                        bool* open) {
-  const std::string_view text = c.args[i];
-  *open = text.size() > 1 && text[0] == '(';
-  if (!*open) return any_stream_id_argument(c, i, missing_seq, id);
-  if (parse_stream_id(text.substr(1), missing_seq, id)) return true;
-  return refuse(c, kInvalidId);
-}
-
 void xlen_command(CommandContext& c) {
   const Lookup stream = find_to_read(c, 1, ObjectType::kStream);
   if (stream.answered) return;
@@ -29,8 +16,8 @@ void xlen_command(CommandContext& c) {
 
 void xrange(CommandContext& c, bool backward) {
   StreamId low, high;
-  if (!range_low_argument(c, backward ? 3 : 2, &low)) return;
-  if (!range_high_argument(c, backward ? 2 : 3, &high)) return;
+  if (!range_end_argument(c, backward ? 3 : 2, RangeEnd::kLow, &low)) return;
+  if (!range_end_argument(c, backward ? 2 : 3, RangeEnd::kHigh, &high)) return;
   int64_t count = -1;
   for (size_t i = 4; i < c.argc(); i += 2) {
     if (!c.is(i, "count") || i + 1 == c.argc()) return c.fail();
@@ -130,7 +117,7 @@ constexpr CommandSpec kStreamCommands[] = {
 
 bool stream_id_argument(CommandContext& c, size_t i, StreamId* id) {
   if (parse_stream_id(c.args[i], 0, id)) return true;
-  return refuse(c, kInvalidId);
+  return refuse(c, kInvalidStreamId);
 }
 
 bool any_stream_id_argument(CommandContext& c, size_t i, uint64_t missing_seq, StreamId* id) {
@@ -139,21 +126,18 @@ bool any_stream_id_argument(CommandContext& c, size_t i, uint64_t missing_seq, S
     return true;
   }
   if (parse_stream_id(c.args[i], missing_seq, id)) return true;
-  return refuse(c, kInvalidId);
+  return refuse(c, kInvalidStreamId);
 }
 
-bool range_low_argument(CommandContext& c, size_t i, StreamId* low) {
-  bool open = false;
-  if (!range_end_argument(c, i, 0, low, &open)) return false;
-  if (!open || low->step_forward()) return true;
-  return refuse(c, "ERR invalid start ID for the interval");
-}
-
-bool range_high_argument(CommandContext& c, size_t i, StreamId* high) {
-  bool open = false;
-  if (!range_end_argument(c, i, UINT64_MAX, high, &open)) return false;
-  if (!open || high->step_back()) return true;
-  return refuse(c, "ERR invalid end ID for the interval");
+bool range_end_argument(CommandContext& c, size_t i, RangeEnd end, StreamId* id) {
+  const bool is_low = end == RangeEnd::kLow;
+  const uint64_t missing_seq = is_low ? 0 : UINT64_MAX;
+  const std::string_view text = c.args[i];
+  const bool open = text.size() > 1 && text[0] == '(';  // The end itself is not in the range.
+  if (!open) return any_stream_id_argument(c, i, missing_seq, id);
+  if (!parse_stream_id(text.substr(1), missing_seq, id)) return refuse(c, kInvalidStreamId);
+  if (is_low) return id->step_forward() || refuse(c, "ERR invalid start ID for the interval");
+  return id->step_back() || refuse(c, "ERR invalid end ID for the interval");
 }
 
 bool stream_ids_argument(CommandContext& c, size_t first, size_t count,
@@ -199,13 +183,26 @@ bool find_group(CommandContext& c, FoundGroup* found) {
                        std::string(c.args[2]) + "'");
 }
 
+std::string& group_operands(CommandContext& c, std::string_view group) {
+  std::string& operands = c.operands();
+  put_bytes(operands, group);
+  return operands;
+}
+
 void set_group(CommandContext& c, EffectType effect, const KeyRef& key, std::string_view name,
                const StreamId& last, int64_t entries_read) {
-  std::string& operands = c.operands();
-  put_bytes(operands, name);
+  std::string& operands = group_operands(c, name);
   put_stream_id(operands, last);
   put_count_or_none(operands, entries_read);
   c.edit(effect, key, operands);
+}
+
+void create_consumer(CommandContext& c, const KeyRef& key, std::string_view group,
+                     std::string_view consumer, int64_t seen_ms) {
+  std::string& operands = group_operands(c, group);
+  put_bytes(operands, consumer);
+  put_varint(operands, static_cast<uint64_t>(seen_ms));
+  c.edit(EffectType::kStreamConsumerCreate, key, operands);
 }
 
 void consumer_asks(CommandContext& c, FoundGroup& found, std::string_view consumer) {
@@ -214,22 +211,24 @@ void consumer_asks(CommandContext& c, FoundGroup& found, std::string_view consum
     there->second.seen_ms = c.now_ms;
     return;
   }
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
-  put_bytes(operands, consumer);
-  put_varint(operands, static_cast<uint64_t>(c.now_ms));
-  c.edit(EffectType::kStreamConsumerCreate, found.key, operands);
+  create_consumer(c, found.key, found.name, consumer, c.now_ms);
   c.notify(NotifyClass::kStream, "xgroup-createconsumer", found.key);
   found.find(c.find_write(found.key));
 }
 
-void begin_claim(std::string& operands, const CommandContext& c, const FoundGroup& found,
-                 std::string_view consumer, bool active, int64_t delivered_ms) {
-  put_bytes(operands, found.name);
-  put_bytes(operands, consumer);
-  put_varint(operands, static_cast<uint64_t>(c.now_ms));
-  operands.push_back(active ? 1 : 0);
-  put_varint(operands, static_cast<uint64_t>(delivered_ms));
+void emit_claim(CommandContext& c, const KeyRef& key, std::string_view group,
+                const ClaimTerms& terms, std::span<const ClaimedEntry> entries) {
+  std::string& operands = group_operands(c, group);
+  put_bytes(operands, terms.consumer);
+  put_varint(operands, static_cast<uint64_t>(terms.seen_ms));
+  operands.push_back(terms.active ? 1 : 0);
+  put_varint(operands, static_cast<uint64_t>(terms.delivered_ms));
+  StreamIdWriter writer(operands);
+  for (const ClaimedEntry& entry : entries) {
+    writer.put(entry.id);
+    put_varint(operands, entry.deliveries);
+  }
+  c.edit(EffectType::kStreamClaim, key, operands);
 }
 
 void reply_stream_id(ReplyWriter& reply, const StreamId& id) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <ranges>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,12 +24,16 @@ std::span<const CommandSpec> stream_read_rows();
 
 // --- arguments; each replies with an error and returns false when it is wrong ---
 
+inline constexpr std::string_view kInvalidStreamId =
+    "ERR Invalid stream ID specified as stream command argument";
+
+enum class RangeEnd : uint8_t { kLow, kHigh };
+
 // An id; "-" and "+" are none.
 bool stream_id_argument(CommandContext& c, size_t i, StreamId* id);
 // One end of a range: "-", "+", an id, or "(id" for the one beyond it. A half that is not given is
 // the lowest for the low end and the highest for the high one.
-bool range_low_argument(CommandContext& c, size_t i, StreamId* low);
-bool range_high_argument(CommandContext& c, size_t i, StreamId* high);
+bool range_end_argument(CommandContext& c, size_t i, RangeEnd end, StreamId* id);
 // "-" and "+" too.
 bool any_stream_id_argument(CommandContext& c, size_t i, uint64_t missing_seq, StreamId* id);
 
@@ -79,6 +84,9 @@ inline const StreamConsumers::value_type* shown_consumer(const StreamGroup& grou
   return name == kStreamNobody ? nullptr : group.consumer(name);
 }
 
+// Begins the operands of an effect on a group.
+std::string& group_operands(CommandContext& c, std::string_view group);
+
 // Emits kStreamGroupCreate or kStreamGroupSet.
 void set_group(CommandContext& c, EffectType effect, const KeyRef& key, std::string_view name,
                const StreamId& last, int64_t entries_read);
@@ -91,24 +99,29 @@ void put_ids(std::string& operands, const auto& ids) {
 
 // The ids are pending in the group no more.
 void acknowledge(CommandContext& c, const KeyRef& key, std::string_view group, const auto& ids) {
-  std::string& operands = c.operands();
-  put_bytes(operands, group);
+  std::string& operands = group_operands(c, group);
   put_ids(operands, ids);
   c.edit(EffectType::kStreamAck, key, operands);
 }
 
+void create_consumer(CommandContext& c, const KeyRef& key, std::string_view group,
+                     std::string_view consumer, int64_t seen_ms);
 // The consumer is here and asks for entries: makes it if need be, else only notes the time.
 void consumer_asks(CommandContext& c, FoundGroup& found, std::string_view consumer);
 
-// Begins the operands of kStreamClaim; the ids follow, each with how often it was delivered.
-// `active`: the consumer counts as active now.
-void begin_claim(std::string& operands, const CommandContext& c, const FoundGroup& found,
-                 std::string_view consumer, bool active, int64_t delivered_ms);
-
+struct ClaimTerms {
+  std::string_view consumer;
+  int64_t seen_ms;
+  bool active;  // The consumer counts as active at the time when it was seen.
+  int64_t delivered_ms;
+};
 struct ClaimedEntry {
   StreamId id;
   uint64_t deliveries;
 };
+// One effect gives all the entries to the consumer.
+void emit_claim(CommandContext& c, const KeyRef& key, std::string_view group,
+                const ClaimTerms& terms, std::span<const ClaimedEntry> entries);
 // The entries have no owner from now on, and wait in this order behind those that have none
 // already. REQUIRES: no id is there twice.
 void release_entries(CommandContext& c, FoundGroup& found, std::vector<ClaimedEntry> entries);

@@ -28,13 +28,6 @@ bool expired_stream_entry(const CommandContext& c, const StreamGroup& producers,
   return now_ms > id.ms && now_ms - id.ms >= 1000 * producers.last_id.ms;
 }
 
-// An effect on the group of the producers; its operands go on from there.
-std::string& begin(CommandContext& c) {
-  std::string& operands = c.operands();
-  put_bytes(operands, kStreamProducers);
-  return operands;
-}
-
 // `added`: messages ever.
 void make_producers(CommandContext& c, const KeyRef& key, const StreamId& limits, int64_t added) {
   set_group(c, EffectType::kStreamGroupCreate, key, kStreamProducers, limits, added);
@@ -60,7 +53,7 @@ void forget_some(CommandContext& c, const KeyRef& key, std::string_view producer
   acknowledge(c, key, kStreamProducers, ids);
   for (const std::string& name : names) {
     if (producers_of(c, key)->consumer(name)->second.pending.size() > 0) continue;
-    std::string& operands = begin(c);
+    std::string& operands = group_operands(c, kStreamProducers);
     put_bytes(operands, name);
     c.edit(EffectType::kStreamConsumerDrop, key, operands);
   }
@@ -82,14 +75,9 @@ void remember_sent(CommandContext& c, const KeyRef& key, std::string_view produc
   if (producers_of(c, key) == nullptr) {
     make_producers(c, key, {kProducersDuration, kProducersMaxSize}, 0);
   }
-  std::string& operands = begin(c);
-  put_bytes(operands, producer);
-  put_varint(operands, static_cast<uint64_t>(c.now_ms));
-  put_fixed(operands, uint8_t{1});
-  put_varint(operands, tag.time);
-  put_stream_id(operands, id);
-  put_varint(operands, tag.deliveries);
-  c.edit(EffectType::kStreamClaim, key, operands);
+  const ClaimTerms terms{producer, c.now_ms, true, static_cast<int64_t>(tag.time)};
+  const ClaimedEntry entry{id, tag.deliveries};
+  emit_claim(c, key, kStreamProducers, terms, {&entry, 1});
   forget_some(c, key, producer);
 }
 
@@ -122,7 +110,7 @@ void xcfgset_command(CommandContext& c) {
   // What it remembers goes, as in Redis, but for how much there was.
   const int64_t added = producers->entries_read;
   const uint64_t sent_again = producers->tags->sent_again;
-  c.edit(EffectType::kStreamGroupDrop, stream.key, begin(c));
+  c.edit(EffectType::kStreamGroupDrop, stream.key, group_operands(c, kStreamProducers));
   make_producers(c, stream.key, limits, added);
   producers_of(c, stream.key)->tags->sent_again = sent_again;
 }
@@ -267,7 +255,7 @@ bool parse_xadd_options(CommandContext& c, bool adds, XaddOptions* options) {
       if (!parse_producer(c, &i, options)) return false;
     } else if (adds) {
       if (!parse_new_stream_id(c.args[i], &options->id, &options->seq_given)) {
-        return refuse(c, "ERR Invalid stream ID specified as stream command argument");
+        return refuse(c, kInvalidStreamId);
       }
       options->id_given = true;
       break;

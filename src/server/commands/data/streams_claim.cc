@@ -24,52 +24,26 @@ struct ClaimOptions {
   std::vector<StreamId> ids;
 };
 
-// One effect gives them all to the consumer.
-void emit_claim(CommandContext& c, const FoundGroup& found, std::string_view consumer,
-                int64_t delivered_ms, std::span<const ClaimedEntry> entries) {
-  std::string& operands = c.operands();
-  begin_claim(operands, c, found, consumer, consumer != kStreamNobody, delivered_ms);
-  StreamIdWriter writer(operands);
-  for (const ClaimedEntry& entry : entries) {
-    writer.put(entry.id);
-    put_varint(operands, entry.deliveries);
-  }
-  c.edit(EffectType::kStreamClaim, found.key, operands);
-}
-
 // Anybody may claim a released entry, whatever the minimum is.
 bool is_idle(const CommandContext& c, const StreamPending& pending, int64_t min_idle_ms) {
   return min_idle_ms <= 0 || c.now_ms - pending.delivered_ms >= min_idle_ms || pending.released();
 }
 
 // Claims, gathered for one effect.
-class Claims {
- public:
-  Claims(CommandContext& c, FoundGroup& found, std::string_view consumer, int64_t delivered_ms)
-      : c_(c), found_(found), consumer_(consumer), delivered_ms_(delivered_ms) {}
-
-  void claim(const StreamId& id, uint64_t deliveries) { claimed_.push_back({id, deliveries}); }
-  void drop(const StreamId& id) { dropped_.push_back(id); }
-  const std::vector<ClaimedEntry>& claimed() const { return claimed_; }
-  const std::vector<StreamId>& dropped() const { return dropped_; }
+struct Claims {
+  std::vector<ClaimedEntry> claimed;
+  std::vector<StreamId> dropped;
 
   // Makes it so, and forgets it; what was found is found anew.
-  void emit() {
-    if (claimed_.empty() && dropped_.empty()) return;
-    if (!claimed_.empty()) emit_claim(c_, found_, consumer_, delivered_ms_, claimed_);
-    if (!dropped_.empty()) acknowledge(c_, found_.key, found_.name, dropped_);
-    claimed_.clear();
-    dropped_.clear();
-    found_.find(c_.find_write(found_.key));
+  void emit(CommandContext& c, FoundGroup& found, std::string_view consumer, int64_t delivered_ms) {
+    if (claimed.empty() && dropped.empty()) return;
+    const ClaimTerms terms{consumer, c.now_ms, consumer != kStreamNobody, delivered_ms};
+    if (!claimed.empty()) emit_claim(c, found.key, found.name, terms, claimed);
+    if (!dropped.empty()) acknowledge(c, found.key, found.name, dropped);
+    claimed.clear();
+    dropped.clear();
+    found.find(c.find_write(found.key));
   }
-
- private:
-  CommandContext& c_;
-  FoundGroup& found_;
-  const std::string_view consumer_;
-  const int64_t delivered_ms_;
-  std::vector<ClaimedEntry> claimed_;
-  std::vector<StreamId> dropped_;
 };
 
 bool option_with_number(CommandContext& c, size_t i, std::string_view name, int64_t* out) {
@@ -160,28 +134,28 @@ void xclaim_command(CommandContext& c) {
   raise_last_id(c, found, options.last_id);
   consumer_asks(c, found, consumer);
 
-  Claims claims_made(c, found, consumer, options.delivered_ms);
+  Claims claims_made;
   const ReplyWriter::Late entries = c.reply.late();
   uint64_t count = 0;
   StreamId highest;
   for (size_t i = 0; i < options.ids.size(); ++i) {
     const StreamId& id = options.ids[i];
     // An id that may have come before has to see what was made of it.
-    if (i > 0 && id <= highest) claims_made.emit();
+    if (i > 0 && id <= highest) claims_made.emit(c, found, consumer, options.delivered_ms);
     highest = std::max(highest, id);
     const StreamPending* pending = found.group->pending.find(id);
     if (!found.stream->contains(id)) {
-      if (pending != nullptr) claims_made.drop(id);
+      if (pending != nullptr) claims_made.dropped.push_back(id);
       continue;
     }
     uint64_t deliveries = 0;
     if (!claims(c, options, pending, &deliveries)) continue;
-    claims_made.claim(id, deliveries);
+    claims_made.claimed.push_back({id, deliveries});
     reply_claimed(c.reply, *found.stream, id, options.just_ids);
     ++count;
   }
   c.reply.array_was(entries, count);
-  claims_made.emit();
+  claims_made.emit(c, found, consumer, options.delivered_ms);
 }
 
 struct AutoclaimOptions {
@@ -197,7 +171,7 @@ bool parse_xclaim_options(CommandContext& c, AutoclaimOptions* options) {
   if (!c.integer(4, &options->min_idle_ms, "ERR Invalid min-idle-time argument for XAUTOCLAIM")) {
     return false;
   }
-  if (!range_low_argument(c, 5, &options->low)) return false;
+  if (!range_end_argument(c, 5, RangeEnd::kLow, &options->low)) return false;
   constexpr std::string_view kCountError = "ERR COUNT must be > 0";
   constexpr int64_t kMostCount = std::numeric_limits<int64_t>::max() / 16;
   for (size_t i = 6; i < c.argc(); ++i) {
@@ -222,13 +196,14 @@ StreamId choose_claims(CommandContext& c, const AutoclaimOptions& options, const
   for (; at && looks > 0 && wanted > 0; at.next(), --looks) {
     const StreamPending& pending = at.value();
     if (!found.stream->contains(at.id())) {
-      chosen->drop(at.id());
+      chosen->dropped.push_back(at.id());
       --wanted;
       continue;
     }
     if (!is_idle(c, pending, options.min_idle_ms)) continue;
     const uint64_t count = pending.deliveries;
-    chosen->claim(at.id(), options.just_ids ? count : StreamPending::next_count(count));
+    chosen->claimed.push_back(
+        {at.id(), options.just_ids ? count : StreamPending::next_count(count)});
     --wanted;
   }
   return at ? at.id() : StreamId();
@@ -240,18 +215,18 @@ void xautoclaim_command(CommandContext& c) {
   if (!parse_xclaim_options(c, &options) || !find_group(c, &found)) return;
   const std::string_view consumer = c.args[3];
   consumer_asks(c, found, consumer);
-  Claims chosen(c, found, consumer, c.now_ms);
+  Claims chosen;
   const StreamId next = choose_claims(c, options, found, &chosen);
 
   c.reply.array(3);
   reply_stream_id(c.reply, next);
-  c.reply.array(chosen.claimed().size());
-  for (const ClaimedEntry& claimed : chosen.claimed()) {
+  c.reply.array(chosen.claimed.size());
+  for (const ClaimedEntry& claimed : chosen.claimed) {
     reply_claimed(c.reply, *found.stream, claimed.id, options.just_ids);
   }
-  c.reply.array(chosen.dropped().size());
-  for (const StreamId& id : chosen.dropped()) reply_stream_id(c.reply, id);
-  chosen.emit();
+  c.reply.array(chosen.dropped.size());
+  for (const StreamId& id : chosen.dropped) reply_stream_id(c.reply, id);
+  chosen.emit(c, found, consumer, c.now_ms);
 }
 
 // --- XNACK: a consumer gives entries back, and others may claim them at once ---
@@ -354,7 +329,7 @@ void release_entries(CommandContext& c, FoundGroup& found, std::vector<ClaimedEn
   for (auto first = entries.begin(); first != entries.end();) {
     const auto end = std::ranges::is_sorted_until(first, entries.end(), {}, &ClaimedEntry::id);
     if (turn < INT64_MAX) ++turn;  // RESTORE takes any time.
-    emit_claim(c, found, kStreamNobody, turn, {first, end});
+    emit_claim(c, found.key, found.name, {kStreamNobody, c.now_ms, false, turn}, {first, end});
     first = end;
   }
   found.find(c.find_write(found.key));

@@ -60,18 +60,15 @@ class Deletion {
 constexpr int64_t kNoSuchId = -1, kDeleted = 1, kStillNeeded = 2;
 
 struct DeleteOptions {
-  StreamRefs refs = StreamRefs::kKeep;
+  std::optional<StreamRefs> refs;
   IdArguments ids;
 };
 
 // "IDS numids id ..." and what becomes of references, in any order.
 bool parse_xdel_options(CommandContext& c, size_t from, DeleteOptions* options) {
-  bool refs_given = false;
   for (size_t i = from; i < c.argc(); ++i) {
-    const auto refs = refs_option(c, i);
-    if (refs && !refs_given) {
-      options->refs = *refs;
-      refs_given = true;
+    if (const auto refs = refs_option(c, i); refs && !options->refs) {
+      options->refs = refs;
     } else if (c.is(i, "IDS") && i + 1 < c.argc()) {
       if (!ids_option(c, &i, "ERR Number of IDs must be a positive integer",
                       "ERR The `numids` parameter must match the number of arguments",
@@ -85,7 +82,18 @@ bool parse_xdel_options(CommandContext& c, size_t from, DeleteOptions* options) 
   return options->ids.first != 0 || refuse(c, "ERR IDS option is required");
 }
 
-int64_t erase(Deletion& deletion, const StreamId& id, StreamRefs refs) {
+// Reads the ids of XDELEX or XACKDEL and begins the reply. Returns false if the reply is complete:
+// after an error, or if the stream or group is not `there`, in which case the ids are not read.
+bool begin_deletion(CommandContext& c, const IdArguments& given, bool there,
+                    std::vector<StreamId>* ids) {
+  if (there && !stream_ids_argument(c, given.first, given.count, ids)) return false;
+  c.reply.array(given.count);
+  if (there) return true;
+  for (size_t i = 0; i < given.count; ++i) c.reply.integer(kNoSuchId);
+  return false;
+}
+
+int64_t erase(Deletion& deletion, const StreamId& id, std::optional<StreamRefs> refs) {
   if (refs == StreamRefs::kAcked && deletion.needed(id)) return kStillNeeded;
   if (refs == StreamRefs::kDrop) deletion.forget(id);
   return deletion.erase(id) ? kDeleted : kNoSuchId;
@@ -148,12 +156,7 @@ void xdelex_command(CommandContext& c) {
   DeleteOptions options;
   std::vector<StreamId> ids;
   if (!parse_xdel_options(c, 2, &options)) return;
-  if (stream && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
-  c.reply.array(options.ids.count);
-  if (!stream) {
-    for (size_t i = 0; i < options.ids.count; ++i) c.reply.integer(kNoSuchId);
-    return;
-  }
+  if (!begin_deletion(c, options.ids, stream.object != nullptr, &ids)) return;
   Deletion deletion(Stream::of(*stream.object));
   for (const StreamId& id : ids) c.reply.integer(erase(deletion, id, options.refs));
   deletion.emit(c, stream.key);
@@ -165,13 +168,7 @@ void xackdel_command(CommandContext& c) {
   std::vector<StreamId> ids;
   if (stream.answered || !parse_xdel_options(c, 3, &options)) return;
   const FoundGroup found = group_of(c, stream, 2);
-  const bool any = found.group != nullptr;
-  if (any && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
-  c.reply.array(options.ids.count);
-  if (!any) {
-    for (size_t i = 0; i < options.ids.count; ++i) c.reply.integer(kNoSuchId);
-    return;
-  }
+  if (!begin_deletion(c, options.ids, found.group != nullptr, &ids)) return;
   Deletion deletion(*found.stream);
   for (const StreamId& id : ids) {
     const bool pending = deletion.forget(found.name, *found.group, id);

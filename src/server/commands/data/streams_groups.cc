@@ -101,9 +101,7 @@ void xgroup_destroy_command(CommandContext& c) {
   FoundGroup found;
   if (!find_stream_for_xgroup(c, false, &found)) return;
   if (found.group == nullptr) return c.reply.integer(0);
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
-  c.edit(EffectType::kStreamGroupDrop, found.key, operands);
+  c.edit(EffectType::kStreamGroupDrop, found.key, group_operands(c, found.name));
   c.reply.integer(1);
   c.notify(NotifyClass::kStream, "xgroup-destroy", found.key);
 }
@@ -134,8 +132,7 @@ void xgroup_delconsumer_command(CommandContext& c) {
   if (shown_consumer(*found.group, c.args[4]) == nullptr) return c.reply.integer(0);
   if (c.args[4] == kStreamNobodyOf02 && !c.from_source()) keep_released_entries(c, found);
   c.reply.integer(static_cast<int64_t>(found.group->consumer(c.args[4])->second.pending.size()));
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
+  std::string& operands = group_operands(c, found.name);
   put_bytes(operands, c.args[4]);
   c.edit(EffectType::kStreamConsumerDrop, found.key, operands);
   c.notify(NotifyClass::kStream, "xgroup-delconsumer", found.key);
@@ -198,8 +195,8 @@ bool parse_xgroup_options(CommandContext& c, PendingOptions* options) {
     at += 2;
   }
   if (!c.integer(at + 2, &options->count)) return false;
-  if (!range_low_argument(c, at, &options->low)) return false;
-  if (!range_high_argument(c, at + 1, &options->high)) return false;
+  if (!range_end_argument(c, at, RangeEnd::kLow, &options->low)) return false;
+  if (!range_end_argument(c, at + 1, RangeEnd::kHigh, &options->high)) return false;
   if (at + 3 < c.argc()) options->consumer_at = at + 3;
   return true;
 }

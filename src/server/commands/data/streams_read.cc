@@ -200,8 +200,7 @@ uint64_t read_fresh(CommandContext& c, const ReadOptions& options, const FoundGr
     if (++replied == most) break;
   }
 
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
+  std::string& operands = group_operands(c, found.name);
   put_stream_id(operands, last);
   put_count_or_none(operands, entries_read);
   put_bytes(operands, consumer);
@@ -248,19 +247,16 @@ std::vector<IdleEntry> find_idle(const CommandContext& c, const ReadOptions& opt
 void claim_idle(CommandContext& c, FoundGroup& found, std::string_view consumer,
                 const std::vector<IdleEntry>& idle) {
   if (idle.empty()) return;
-  std::string& operands = c.operands();
-  begin_claim(operands, c, found, consumer, true, c.now_ms);
-  StreamIdWriter writer(operands);
+  std::vector<ClaimedEntry> claimed;
   for (const IdleEntry& each : idle) {
     StreamIterator entry(*found.stream, each.id, each.id);
     entry.next();
     reply_entry(c.reply, entry, 4);
     c.reply.integer(c.now_ms - each.pending->since_ms());
     c.reply.integer(static_cast<int64_t>(each.pending->deliveries));
-    writer.put(each.id);
-    put_varint(operands, StreamPending::next_count(each.pending->deliveries));
+    claimed.push_back({each.id, StreamPending::next_count(each.pending->deliveries)});
   }
-  c.edit(EffectType::kStreamClaim, found.key, operands);
+  emit_claim(c, found.key, found.name, {consumer, c.now_ms, true, c.now_ms}, claimed);
   found.find(c.find_write(found.key));
 }
 
@@ -268,10 +264,7 @@ void claim_idle(CommandContext& c, FoundGroup& found, std::string_view consumer,
 void read_history(CommandContext& c, const ReadOptions& options, const FoundGroup& found,
                   std::string_view consumer, const StreamId& after) {
   const auto& pending = found.group->consumer(consumer)->second.pending;
-  std::string& operands = c.operands();
-  begin_claim(operands, c, found, consumer, false, c.now_ms);
-  StreamIdWriter writer(operands);
-  bool delivered = false;
+  std::vector<ClaimedEntry> delivered;
   StreamId low = after;
   low.step_forward();
   const ReplyWriter::Late entries = c.reply.late();
@@ -280,10 +273,8 @@ void read_history(CommandContext& c, const ReadOptions& options, const FoundGrou
     if (options.count != 0 && replied == options.count) break;
     ++replied;
     if (reply_entry_of(c.reply, *found.stream, at.id())) {
-      writer.put(at.id());
-      put_varint(operands,
-                 StreamPending::next_count(found.group->pending.find(at.id())->deliveries));
-      delivered = true;
+      const uint64_t deliveries = found.group->pending.find(at.id())->deliveries;
+      delivered.push_back({at.id(), StreamPending::next_count(deliveries)});
     } else {
       c.reply.array(2);
       reply_stream_id(c.reply, at.id());
@@ -291,7 +282,8 @@ void read_history(CommandContext& c, const ReadOptions& options, const FoundGrou
     }
   }
   c.reply.array_was(entries, replied);
-  if (delivered) c.edit(EffectType::kStreamClaim, found.key, operands);
+  if (delivered.empty()) return;
+  emit_claim(c, found.key, found.name, {consumer, c.now_ms, false, c.now_ms}, delivered);
 }
 
 bool read_for_group(CommandContext& c, const ReadOptions& options, ReadStream& read) {
