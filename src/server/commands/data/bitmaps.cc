@@ -30,32 +30,24 @@ bool read_offset(CommandContext& c, size_t i, unsigned field_bits, uint64_t* off
   return refuse(c, kBadOffset);
 }
 
-// The string value of a key; false when it is of another type (replied).
-bool read_value(CommandContext& c, const Object* object, IntScratch* scratch,
-                std::string_view* value) {
-  if (!c.expect_type(object, ObjectType::kString)) return false;
-  *value = string_of(object, *scratch);
-  return true;
-}
-
 void setbit_command(CommandContext& c) {
   uint64_t offset;
   if (!read_offset(c, 2, 0, &offset)) return;
   if (c.args[3] != "0" && c.args[3] != "1") {
     return c.fail("ERR bit is not an integer or out of range");
   }
-  const KeyRef key = c.key(1);
+  const Lookup string = find_to_change(c, 1, ObjectType::kString);
+  if (string.answered) return;
   IntScratch scratch;
-  std::string_view value;
-  if (!read_value(c, c.find_write(key), &scratch, &value)) return;
+  const std::string_view value = string_of(string.object, scratch);
   if (offset >> 3 > value.size() && !c.may_make_value(offset >> 3)) return;
   const bool old = bit_at(value, offset), wanted = c.args[3] == "1";
   if (old != wanted || offset >> 3 >= value.size()) {
     const auto mask = static_cast<char>(1 << (7 - (offset & 7)));
     const char byte = offset >> 3 < value.size() ? value[offset >> 3] : '\0';
     const auto changed = static_cast<char>(wanted ? byte | mask : byte & ~mask);
-    c.write_range(key, offset >> 3, {&changed, 1});
-    c.notify_string("setbit", key);
+    c.write_range(string.key, offset >> 3, {&changed, 1});
+    c.notify_string("setbit", string.key);
   }
   c.reply.integer(old ? 1 : 0);
 }
@@ -63,17 +55,16 @@ void setbit_command(CommandContext& c) {
 void getbit_command(CommandContext& c) {
   uint64_t offset;
   if (!read_offset(c, 2, 0, &offset)) return;
+  const Lookup string = find_to_read(c, 1, ObjectType::kString);
+  if (string.answered) return;
   IntScratch scratch;
-  std::string_view value;
-  if (!read_value(c, c.find_read(c.key(1)), &scratch, &value)) return;
-  c.reply.integer(bit_at(value, offset) ? 1 : 0);
+  c.reply.integer(bit_at(string_of(string.object, scratch), offset) ? 1 : 0);
 }
 
 struct BitRange {
   int64_t start = 0;
   int64_t end = -1;
   bool in_bits = false;
-  bool has_end = false;
 };
 
 bool read_unit(CommandContext& c, size_t i, BitRange* range) {
@@ -82,25 +73,20 @@ bool read_unit(CommandContext& c, size_t i, BitRange* range) {
 
 // Bits from..to of a value of `bytes` bytes; false when the range is empty.
 bool resolve_range(const BitRange& range, uint64_t bytes, uint64_t* from, uint64_t* to) {
-  const auto size = static_cast<int64_t>(range.in_bits ? bytes * 8 : bytes);
-  int64_t start = range.start, end = range.end;
-  if (start < 0) start = std::max<int64_t>(0, start + size);
-  if (end < 0) end = std::max<int64_t>(0, end + size);
-  end = std::min(end, size - 1);
-  if (start > end) return false;
-  const int64_t unit = range.in_bits ? 1 : 8;
-  *from = static_cast<uint64_t>(start * unit);
-  *to = static_cast<uint64_t>(end * unit + unit - 1);
+  const RankRange units = string_range(range.start, range.end, range.in_bits ? bytes * 8 : bytes);
+  if (units.size() == 0) return false;
+  const uint64_t unit = range.in_bits ? 1 : 8;
+  *from = units.first * unit;
+  *to = units.end * unit - 1;
   return true;
 }
 
 void bitcount_command(CommandContext& c) {
   // An absent key is answered before the range is looked at, as Redis 7.0 does.
-  const Object* object = c.find_read(c.key(1));
+  const Lookup string = find_to_read(c, 1, ObjectType::kString, IfAbsent::kZero);
+  if (string.answered) return;
   IntScratch scratch;
-  std::string_view value;
-  if (!read_value(c, object, &scratch, &value)) return;
-  if (object == nullptr) return c.reply.integer(0);
+  const std::string_view value = string.object->string(scratch);
   BitRange range;
   if (c.argc() == 3 || c.argc() > 5) return c.fail();  // a start needs an end
   if (c.argc() > 3) {
@@ -117,22 +103,22 @@ void bitcount_command(CommandContext& c) {
 void bitpos_command(CommandContext& c) {
   int64_t bit;
   if (!integer_within(c, 2, 0, 1, "ERR The bit argument must be 1 or 0.", &bit)) return;
-  const Object* object = c.find_read(c.key(1));
+  const Lookup string = find_to_read(c, 1, ObjectType::kString);
+  if (string.answered) return;
+  if (!string) return c.reply.integer(bit == 1 ? -1 : 0);
   IntScratch scratch;
-  std::string_view value;
-  if (!read_value(c, object, &scratch, &value)) return;
-  if (object == nullptr) return c.reply.integer(bit == 1 ? -1 : 0);
+  const std::string_view value = string.object->string(scratch);
   BitRange range;
-  range.has_end = c.argc() > 4;
+  const bool has_end = c.argc() > 4;
   if (c.argc() > 6) return c.fail();
   if (c.argc() > 3 && !c.integer(3, &range.start)) return;
   if (c.argc() > 5 && !read_unit(c, 5, &range)) return;
-  if (c.argc() > 4 && !c.integer(4, &range.end)) return;
+  if (has_end && !c.integer(4, &range.end)) return;
   uint64_t from, to;
   if (!resolve_range(range, value.size(), &from, &to)) return c.reply.integer(-1);
   int64_t found = find_bit(value, bit == 1, from, to);
   // Without an end the string counts as followed by zeros.
-  if (found < 0 && bit == 0 && !range.has_end) found = static_cast<int64_t>(value.size() * 8);
+  if (found < 0 && bit == 0 && !has_end) found = static_cast<int64_t>(value.size() * 8);
   c.reply.integer(found);
 }
 
@@ -160,7 +146,9 @@ void bitop_command(CommandContext& c) {
   std::vector<std::string_view> operands(count);
   std::vector<IntScratch> scratch(count);
   for (size_t i = 0; i < count; ++i) {
-    if (!read_value(c, c.find_read(c.key(i + 3)), &scratch[i], &operands[i])) return;
+    const Lookup source = find_to_read(c, i + 3, ObjectType::kString);
+    if (source.answered) return;
+    operands[i] = string_of(source.object, scratch[i]);
   }
   const std::string result = combine_bits(op, operands);
   const KeyRef key = c.key(2);

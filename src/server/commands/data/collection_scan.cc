@@ -50,9 +50,7 @@ Lookup CollectionScan::begin(ObjectType of) {
 
 void CollectionScan::reply(uint64_t next) {
   c_.reply.array(2);
-  char text[24];
-  const auto [end, error] = std::to_chars(text, text + sizeof text, next);
-  c_.reply.bulk({text, static_cast<size_t>(end - text)});
+  c_.reply.bulk_integer(static_cast<int64_t>(next));
   c_.reply.array(strings_);
   reply_packed(c_, *found_);
 }

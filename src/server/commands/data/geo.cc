@@ -133,8 +133,6 @@ struct SearchCall {
   bool has_center_member = false;
   bool has_center_point = false;
   bool has_radius = false;
-  bool has_box = false;
-  bool has_polygon = false;
   bool with_distance = false;
   bool with_hash = false;
   bool with_point = false;
@@ -159,7 +157,6 @@ struct Found {
 bool take_radius(CommandContext& c, size_t i, GeoShape* shape) {
   if (!c.real(i, &shape->radius, "ERR need numeric radius")) return false;
   if (shape->radius < 0) return refuse(c, "ERR radius cannot be negative");
-  shape->is_box = false;
   return geo_unit_argument(c, i + 1, &shape->unit);
 }
 
@@ -224,8 +221,8 @@ bool take_word(const CommandContext& c, size_t i, SearchCall* call) {
 // GEOSEARCH's center or shape at `*i`, which is moved on. `*taken`: whether it was one of them.
 bool take_where(CommandContext& c, size_t* i, const Object* source, SearchCall* call, bool* taken) {
   const size_t behind = c.argc() - *i - 1;
-  *taken = !call->has_polygon;
-  if (call->has_polygon) return true;  // which says where it is
+  *taken = call->shape.polygon.empty();
+  if (!*taken) return true;  // A polygon says where it is.
   if (behind >= 1 && !call->has_center_point && c.is(*i, "frommember")) {
     call->has_center_member = true;
     ++*i;
@@ -236,19 +233,17 @@ bool take_where(CommandContext& c, size_t* i, const Object* source, SearchCall* 
     *i += 2;
     return geo_point_argument(c, *i - 1, &call->shape.center);
   }
-  if (behind >= 2 && !call->has_box && c.is(*i, "byradius")) {
+  if (behind >= 2 && !call->shape.is_box && c.is(*i, "byradius")) {
     call->has_radius = true;
     *i += 2;
     return take_radius(c, *i - 1, &call->shape);
   }
   if (behind >= 3 && !call->has_radius && c.is(*i, "bybox")) {
-    call->has_box = true;
     *i += 3;
     return take_box(c, *i - 2, &call->shape);
   }
   const bool placed = call->has_center_member || call->has_center_point;
-  if (behind >= 2 && !placed && !call->has_radius && !call->has_box && c.is(*i, "bypolygon")) {
-    call->has_polygon = true;
+  if (behind >= 2 && !placed && !call->has_radius && !call->shape.is_box && c.is(*i, "bypolygon")) {
     return take_polygon(c, &++*i, &call->shape);
   }
   *taken = false;
@@ -289,13 +284,13 @@ bool take_geo_options(CommandContext& c, size_t i, const Object* source, SearchC
 
 bool check_geo_options(CommandContext& c, const SearchCall& call) {
   const std::string name(c.args[0]);
-  const bool by_center = call.by_options && !call.has_polygon;
+  const bool by_center = call.by_options && call.shape.polygon.empty();
   if (call.store_at != 0 && (call.with_distance || call.with_hash || call.with_point)) {
     const std::string who = call.stores_to_first ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS";
     c.fail("ERR " + who + " is not compatible with WITHDIST, WITHHASH and WITHCOORD options");
   } else if (by_center && !call.has_center_member && !call.has_center_point) {
     c.fail("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + name);
-  } else if (by_center && !call.has_radius && !call.has_box) {
+  } else if (by_center && !call.has_radius && !call.shape.is_box) {
     c.fail("ERR exactly one of BYRADIUS and BYBOX can be specified for " + name);
   } else if (call.any && call.count == 0) {
     c.fail("ERR the ANY argument requires COUNT argument");

@@ -135,18 +135,11 @@ void hincrbyfloat_command(CommandContext& c) {
 
 // --- reading ---
 
-void reply_hash_value(CommandContext& c, LiveFields& fields, std::string_view field) {
-  IntScratch scratch;
-  const auto value = fields.value(field, scratch);
-  if (!value) return c.reply.null();
-  c.reply.bulk(*value);
-}
-
 void hget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  LiveFields fields(c, hash.object);
-  reply_hash_value(c, fields, c.args[2]);
+  IntScratch scratch;
+  reply_or_null(c, LiveFields(c, hash.object).value(c.args[2], scratch));
 }
 
 void hmget_command(CommandContext& c) {
@@ -154,7 +147,8 @@ void hmget_command(CommandContext& c) {
   if (hash.answered) return;
   c.reply.array(c.argc() - 2);
   LiveFields fields(c, hash.object);
-  for (size_t i = 2; i < c.argc(); ++i) reply_hash_value(c, fields, c.args[i]);
+  IntScratch scratch;
+  for (size_t i = 2; i < c.argc(); ++i) reply_or_null(c, fields.value(c.args[i], scratch));
 }
 
 void hlen_command(CommandContext& c) {

@@ -254,11 +254,7 @@ void reply_values(CommandContext& c, const Lookup& hash, FieldArguments named, b
   for (const std::string_view field : named) {
     IntScratch scratch;
     const auto value = fields.value(field, scratch);
-    if (value && (!once || seen.add(field))) {
-      c.reply.bulk(*value);
-    } else {
-      c.reply.null();
-    }
+    reply_or_null(c, value && (!once || seen.add(field)) ? value : std::nullopt);
   }
 }
 

@@ -289,7 +289,6 @@ constexpr CommandSpec kObjectSubcommands[] = {
 };
 
 constexpr int kRemoved = kKeyRM | kKeyDelete;
-constexpr int kMovedAway = kKeyRW | kKeyAccess | kKeyDelete;
 
 constexpr CommandSpec kKeyCommands[] = {
     kGenericRows.row("copy", -3, kWrite | kDenyOom | kReachesOut,
@@ -311,15 +310,13 @@ constexpr CommandSpec kKeyCommands[] = {
     kGenericRows.container("object", kObjectSubcommands, "2.2.3",
                            "A container for object introspection commands"),
     kGenericRows
-        .row("rename", 3, kWrite,
-             {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)},
+        .row("rename", 3, kWrite, {kTakesFromKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)},
              rename_command, "1.0.0", "O(1)", "Rename a key", "key newkey")
         .needing(rename_needs),
     kGenericRows
         .row("renamenx", 3, kWrite | kFast,
-             {KeySpec::range(kMovedAway, 1, 1), KeySpec::range(kKeyOW | kKeyInsert, 2, 2)},
-             renamenx_command, "1.0.0", "O(1)", "Rename a key, only if the new key does not exist",
-             "key newkey")
+             {kTakesFromKey, KeySpec::range(kKeyOW | kKeyInsert, 2, 2)}, renamenx_command, "1.0.0",
+             "O(1)", "Rename a key, only if the new key does not exist", "key newkey")
         .needing(renamenx_needs),
     kGenericRows.row(
         "touch", -2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, -1)}, touch_command, "3.2.1",

@@ -99,11 +99,7 @@ void lset_command(CommandContext& c) {
 
 // --- looking ---
 
-void llen_command(CommandContext& c) {
-  const Lookup list = find_to_read(c, 1, ObjectType::kList);
-  if (list.answered) return;
-  c.reply.integer(static_cast<int64_t>(list.size()));
-}
+void llen_command(CommandContext& c) { reply_size(c, ObjectType::kList); }
 
 void lindex_command(CommandContext& c) {
   const Lookup list = find_to_read(c, 1, ObjectType::kList, IfAbsent::kNull);

@@ -84,10 +84,7 @@ void smismember_command(CommandContext& c) {
   for (size_t i = 2; i < c.argc(); ++i) c.reply.integer(has(set, c.args[i]) ? 1 : 0);
 }
 
-void scard_command(CommandContext& c) {
-  const Lookup set = find_to_read(c, 1, ObjectType::kSet);
-  if (!set.answered) c.reply.integer(static_cast<int64_t>(set.size()));
-}
+void scard_command(CommandContext& c) { reply_size(c, ObjectType::kSet); }
 
 void smembers_command(CommandContext& c) {
   const Lookup set = find_to_read(c, 1, ObjectType::kSet);

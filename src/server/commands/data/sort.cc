@@ -115,19 +115,17 @@ bool stays_in_slot(std::string_view pattern, SlotId slot) {
 bool may_use_pattern(CommandContext& c, std::string_view option, std::string_view pattern) {
   if (c.server.shards().spreads(c.client.settings.db) && !c.borrows() &&
       !stays_in_slot(pattern, c.key(1).slot)) {
-    c.fail("ERR " + std::string(option) + " option of SORT denied in cluster mode.");
-    return false;
+    return refuse(c, "ERR " + std::string(option) + " option of SORT denied in cluster mode.");
   }
   const AclUser& user = *c.client.user;
   if (user.unrestricted() || user.check_with_prefix(c.command, c.args, "", kKeyRO | kKeyAccess)) {
     return true;
   }
-  c.fail("ERR " + std::string(option) +
-         " option of SORT denied due to insufficient ACL permissions.");
-  return false;
+  return refuse(c, "ERR " + std::string(option) +
+                       " option of SORT denied due to insufficient ACL permissions.");
 }
 
-bool parse(CommandContext& c, bool may_store, SortOptions* options) {
+bool parse(CommandContext& c, SortOptions* options) {
   for (size_t i = 2; i < c.argc(); ++i) {
     const size_t left = c.argc() - i - 1;
     if (c.is(i, "asc")) {
@@ -139,7 +137,7 @@ bool parse(CommandContext& c, bool may_store, SortOptions* options) {
     } else if (c.is(i, "limit") && left >= 2) {
       if (!c.integer(i + 1, &options->offset) || !c.integer(i + 2, &options->count)) return false;
       i += 2;
-    } else if (c.is(i, "store") && left >= 1 && may_store) {
+    } else if (c.is(i, "store") && left >= 1 && c.command.has(kWrite)) {
       ++i;
     } else if (c.is(i, "by") && left >= 1) {
       const bool pattern = c.args[++i].find('*') != std::string_view::npos;
@@ -150,8 +148,7 @@ bool parse(CommandContext& c, bool may_store, SortOptions* options) {
       options->get.push_back(c.args[++i]);
       if (c.args[i] != "#" && !may_use_pattern(c, "GET", c.args[i])) return false;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   options->store_at = find_key_option(c.command.spec, c.args).index;
@@ -165,7 +162,7 @@ std::vector<Item> elements(const Object* object) {
   std::vector<Item> items;
   if (object == nullptr) return items;
   const Collection value = object->collection();
-  items.reserve(collection_type(object->type()).size(value));
+  items.reserve(size_of(object));
   if (object->type() == ObjectType::kList) {
     IntScratch scratch;
     for (ListCursor at(value, 0, true); at.valid(); at.step()) {
@@ -273,12 +270,7 @@ void reply_items(const SortPass& pass, const std::vector<Item>& items) {
   for (const Item& item : items) {
     if (options.get.empty()) c.reply.bulk(item.text);
     for (const std::string_view pattern : options.get) {
-      const std::optional<std::string_view> value = lookup(pass, pattern, item.text, scratch);
-      if (value) {
-        c.reply.bulk(*value);
-      } else {
-        c.reply.null();
-      }
+      reply_or_null(c, lookup(pass, pattern, item.text, scratch));
     }
   }
 }
@@ -310,9 +302,10 @@ void store_items(SortPass& pass, const std::vector<Item>& items) {
   c.reply.integer(static_cast<int64_t>(items.size() * std::max<size_t>(1, options.get.size())));
 }
 
-void sort(CommandContext& c, bool may_store) {
+// SORT and SORT_RO.
+void sort_command(CommandContext& c) {
   SortOptions options;
-  if (!parse(c, may_store, &options)) return;
+  if (!parse(c, &options)) return;
   const Object* object = c.find_read(c.key(1));
   if (object != nullptr && object->type() != ObjectType::kList &&
       object->type() != ObjectType::kSet && object->type() != ObjectType::kZset) {
@@ -343,8 +336,6 @@ void sort(CommandContext& c, bool may_store) {
   }
 }
 
-void sort_command(CommandContext& c) { sort(c, true); }
-void sort_ro_command(CommandContext& c) { sort(c, false); }
 void sort_needs(Needs& needs) { needs.all_pages(1); }
 
 constexpr uint32_t kSorted = kCatSet | kCatSortedSet | kCatList | kCatDangerous;
@@ -357,17 +348,16 @@ constexpr OptionArguments kSortOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1
 constexpr CommandSpec kSortCommands[] = {
     kGenericRows.in(kSorted)
         .row("sort", -2, kWrite | kDenyOom | kMovableKeys | kReachesOut,
-             {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
-              KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
-             sort_command, "1.0.0", kComplexity, "Sort the elements in a list, set or sorted set",
+             {kReadsKey, KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)}, sort_command, "1.0.0",
+             kComplexity, "Sort the elements in a list, set or sorted set",
              "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern "
              "...]] [ASC | DESC] [ALPHA] "
              "[STORE destination]",
              {}, kSortOptions)
         .needing(sort_needs),
     kGenericRows.in(kSorted)
-        .row("sort_ro", -2, kReadonly | kMovableKeys | kReachesOut,
-             {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, sort_ro_command, "7.0.0", kComplexity,
+        .row("sort_ro", -2, kReadonly | kMovableKeys | kReachesOut, {kReadsKey}, sort_command,
+             "7.0.0", kComplexity,
              "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
              "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
              "[ALPHA]")

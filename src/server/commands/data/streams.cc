@@ -8,11 +8,7 @@
 namespace holdfast {
 namespace {
 
-void xlen_command(CommandContext& c) {
-  const Lookup stream = find_to_read(c, 1, ObjectType::kStream);
-  if (stream.answered) return;
-  c.reply.integer(static_cast<int64_t>(stream.size()));
-}
+void xlen_command(CommandContext& c) { reply_size(c, ObjectType::kStream); }
 
 void xrange(CommandContext& c, bool backward) {
   StreamId low, high;

@@ -60,14 +60,9 @@ void getrange_command(CommandContext& c) {
   if (!c.expect_type(object, ObjectType::kString)) return;
   IntScratch scratch;
   const std::string_view value = string_of(object, scratch);
-  const auto size = static_cast<int64_t>(value.size());
   if (start < 0 && end < 0 && start > end) return c.reply.bulk("");
-  if (start < 0) start = std::max<int64_t>(0, start + size);
-  if (end < 0) end = std::max<int64_t>(0, end + size);
-  end = std::min(end, size - 1);
-  c.reply.bulk(
-      start > end ? std::string_view()
-                  : value.substr(static_cast<size_t>(start), static_cast<size_t>(end - start + 1)));
+  const RankRange range = string_range(start, end, value.size());
+  c.reply.bulk(value.substr(range.first, range.size()));
 }
 
 // --- LCS: the longest common subsequence of two values ---

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -89,6 +90,11 @@ inline RankRange rank_range(int64_t start, int64_t stop, uint64_t size) {
   return {static_cast<uint64_t>(start), static_cast<uint64_t>(std::min(stop, count - 1)) + 1};
 }
 
+// The same for the bytes or bits of a string, where a `stop` before the first stands for the first.
+inline RankRange string_range(int64_t start, int64_t stop, uint64_t size) {
+  return rank_range(start, std::max(stop, -static_cast<int64_t>(size)), size);
+}
+
 // Calls visit(i, key) for every `step`th argument from `first` on, before `end`. The keys are asked
 // for in groups, so that their cache misses overlap.
 template <typename Visit>
@@ -148,6 +154,17 @@ void remove_members(CommandContext& c, ObjectType type, EffectType effect, Notif
 }
 
 // --- replying ---
+
+// LLEN, SCARD, ZCARD and XLEN.
+inline void reply_size(CommandContext& c, ObjectType type) {
+  const Lookup found = find_to_read(c, 1, type);
+  if (!found.answered) c.reply.integer(static_cast<int64_t>(found.size()));
+}
+
+inline void reply_or_null(CommandContext& c, const std::optional<std::string_view>& value) {
+  if (!value) return c.reply.null();
+  c.reply.bulk(*value);
+}
 
 // Begins an array of `count` members, each with its value or score if `paired`. RESP3 nests the
 // pairs and RESP2 does not.

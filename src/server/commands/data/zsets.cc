@@ -211,10 +211,7 @@ void reply_sample(CommandContext& c, const Zset& zset, uint64_t count, bool with
   }
 }
 
-void zcard_command(CommandContext& c) {
-  const Lookup zset = find_to_read(c, 1, ObjectType::kZset);
-  if (!zset.answered) c.reply.integer(static_cast<int64_t>(zset.size()));
-}
+void zcard_command(CommandContext& c) { reply_size(c, ObjectType::kZset); }
 
 void reply_score(CommandContext& c, const Lookup& zset, std::string_view member) {
   double score;

@@ -103,7 +103,6 @@ bool take_zrange_options(CommandContext& c, RangeCall* call) {
       return refuse(c);
     }
   }
-  if (call->direction == Direction::kOptions) call->direction = Direction::kForward;
   if (call->by == By::kOptions) call->by = By::kRank;
   if (call->limit != -1 && call->by == By::kRank) {
     return refuse(
