@@ -343,24 +343,22 @@ void lmove_command(CommandContext& c) {
 
 void rpoplpush_command(CommandContext& c) { move(c, ListSide::kBack, ListSide::kFront); }
 
+constexpr std::string_view kPushCost =
+    "O(1) for each element added, so O(N) to add N elements when the command is called with "
+    "multiple arguments.";
+
 constexpr CommandSpec kListCommands[] = {
     kListRows.row("lpush", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, lpush_command, "1.0.0",
-                  "O(1) for each element added, so O(N) to add N elements when the command is "
-                  "called with multiple arguments.",
-                  "Prepend one or multiple elements to a list", "key element [element ...]"),
+                  kPushCost, "Prepend one or multiple elements to a list",
+                  "key element [element ...]"),
     kListRows.row("rpush", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, rpush_command, "1.0.0",
-                  "O(1) for each element added, so O(N) to add N elements when the command is "
-                  "called with multiple arguments.",
-                  "Append one or multiple elements to a list", "key element [element ...]"),
+                  kPushCost, "Append one or multiple elements to a list",
+                  "key element [element ...]"),
     kListRows.row("lpushx", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, lpushx_command, "2.2.0",
-                  "O(1) for each element added, so O(N) to add N elements when the command is "
-                  "called with multiple arguments.",
-                  "Prepend an element to a list, only if the list exists",
+                  kPushCost, "Prepend an element to a list, only if the list exists",
                   "key element [element ...]"),
     kListRows.row("rpushx", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, rpushx_command, "2.2.0",
-                  "O(1) for each element added, so O(N) to add N elements when the command is "
-                  "called with multiple arguments.",
-                  "Append an element to a list, only if the list exists",
+                  kPushCost, "Append an element to a list, only if the list exists",
                   "key element [element ...]"),
     kListRows.row("lpop", -2, kWrite | kFast, {kTakesFromKey}, lpop_command, "1.0.0",
                   "O(N) where N is the number of elements returned",

@@ -222,24 +222,24 @@ void zinter_command(CommandContext& c) { zset_combine(c, Operation::kIntersectio
 void zintercard_command(CommandContext& c) { zset_combine(c, Operation::kIntersection, true); }
 void zdiff_command(CommandContext& c) { zset_combine(c, Operation::kDifference); }
 
+constexpr std::string_view kZinterCost =
+    "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being the number "
+    "of input sorted sets and M being the number of elements in the resulting sorted set.";
+constexpr std::string_view kZdiffCost =
+    "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the sets, N is "
+    "the size of the first set, and K is the size of the result set.";
+
 constexpr CommandSpec kZsetCombineCommands[] = {
     kZsetRows.row("zdiff", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
-                  zdiff_command, "6.2.0",
-                  "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
-                  "the sets, N is the size of the first set, and K is the size of the result set.",
-                  "Subtract multiple sorted sets", "numkeys key [key ...] [WITHSCORES]"),
+                  zdiff_command, "6.2.0", kZdiffCost, "Subtract multiple sorted sets",
+                  "numkeys key [key ...] [WITHSCORES]"),
     kZsetRows.row("zdiffstore", -4, kWrite | kDenyOom | kMovableKeys,
                   {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zdiff_command,
-                  "6.2.0",
-                  "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
-                  "the sets, N is the size of the first set, and K is the size of the result set.",
+                  "6.2.0", kZdiffCost,
                   "Subtract multiple sorted sets and store the resulting sorted set in a new key",
                   "destination numkeys key [key ...]"),
     kZsetRows.row("zinter", -3, kReadonly | kMovableKeys,
-                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zinter_command, "6.2.0",
-                  "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
-                  "being the number of input sorted sets and M being the number of elements in the "
-                  "resulting sorted set.",
+                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zinter_command, "6.2.0", kZinterCost,
                   "Intersect multiple sorted sets",
                   "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
                   "<SUM | MIN | MAX | COUNT>] [WITHSCORES]"),
@@ -251,10 +251,7 @@ constexpr CommandSpec kZsetCombineCommands[] = {
                   "numkeys key [key ...] [LIMIT limit:integer]"),
     kZsetRows.row("zinterstore", -4, kWrite | kDenyOom | kMovableKeys,
                   {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zinter_command,
-                  "2.0.0",
-                  "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
-                  "being the number of input sorted sets and M being the number of elements in the "
-                  "resulting sorted set.",
+                  "2.0.0", kZinterCost,
                   "Intersect multiple sorted sets and store the resulting sorted set in a new key",
                   "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
                   "[AGGREGATE <SUM | MIN | MAX | COUNT>]"),
