@@ -47,7 +47,7 @@ void Server::serve_while_busy(Session& caller) {
   front_.clients().read_buffer = std::move(buffer);
   batch.run = batch_.run;
   batch_ = std::move(batch);
-  if (hooks_.while_busy) hooks_.while_busy();
+  hooks_.while_busy();
 }
 
 }  // namespace holdfast

@@ -15,12 +15,12 @@ namespace {
 
 // The host is empty if the address is unknown.
 Address client_address(Server& server, NodeId node) {
-  const Result<Address> address = Address::parse(client_address_of(server, node));
+  const Result<Address> address = Address::parse(server.hooks().client_address(node));
   return address.ok() ? address.value() : Address{};
 }
 
 bool is_linked(Server& server, const Member& member) {
-  const GroupPeer link = link_to(server, member.node);
+  const GroupPeer link = server.hooks().group_peer(member.node);
   return link.up && link.member == member;
 }
 
@@ -30,14 +30,6 @@ std::string_view link_of(const RedisSource& source) {
 }
 
 }  // namespace
-
-GroupPeer link_to(const Server& server, NodeId node) {
-  return server.hooks().group_peer ? server.hooks().group_peer(node) : GroupPeer();
-}
-
-std::string client_address_of(const Server& server, NodeId node) {
-  return server.hooks().client_address ? server.hooks().client_address(node) : std::string();
-}
 
 std::vector<Copy> connected_copies(Server& server) {
   std::vector<Copy> copies;
@@ -69,7 +61,7 @@ std::string group_members(Server& server) {
   if (shard == nullptr || shard->replica() == nullptr) return {};
   std::string members;
   for (const Member& member : shard->replica()->core().membership().voters) {
-    const std::string address = client_address_of(server, member.node);
+    const std::string address = server.hooks().client_address(member.node);
     if (address.empty()) continue;
     members += (members.empty() ? "" : " ") + address + "/" + hex16(member.store);
   }

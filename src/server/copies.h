@@ -20,11 +20,6 @@ namespace holdfast {
 
 class Server;
 
-// The link to another node; not up if there is none.
-GroupPeer link_to(const Server& server, NodeId node);
-// "HOST:PORT" at which a node serves clients; empty if unknown.
-std::string client_address_of(const Server& server, NodeId node);
-
 // A backup, or a server that follows this one.
 struct Copy {
   std::string host;  // where clients reach it; empty: not known

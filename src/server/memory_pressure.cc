@@ -29,10 +29,10 @@ void cool_volumes(const Volumes& volumes, uint64_t bytes) {
 MemoryLimit::Host Server::memory_host() {
   const auto used = [this](uint64_t exact_above) -> MemoryLimit::Used {
     const uint64_t all = hooks_.used_bytes();
-    const uint64_t padding = hooks_.malloc_padding ? hooks_.malloc_padding() : 0;
+    const uint64_t padding = hooks_.malloc_padding();
     if (all + padding <= exact_above) return {all, all, padding};
     // The allocator keeps free pages for a fixed time, so fast writes leave many of them.
-    if (hooks_.trim_memory) hooks_.trim_memory(trim_mark(options_.memory_limit));
+    hooks_.trim_memory(trim_mark(options_.memory_limit));
     const WorkMemory work = work_memory(*this);
     const uint64_t most = options_.memory_limit / kVolumesShare;
     if (hooks_.volumes != nullptr && work.volumes > most) {

@@ -23,8 +23,8 @@ bool backup_answers(bool reads_backups, const Route& route, uint32_t flags) {
 
 // Whom the map names for the slot; empty: nobody, or this node, which has it no more, or not yet.
 std::string served_at(const ServerHooks& hooks, SlotId slot) {
-  const std::string address = hooks.moved_to ? hooks.moved_to(slot) : std::string();
-  const bool here = !address.empty() && hooks.cluster_self && hooks.client_address &&
+  const std::string address = hooks.moved_to(slot);
+  const bool here = !address.empty() && hooks.cluster_self &&
                     address == hooks.client_address(hooks.cluster_self().node);
   return here ? std::string() : address;
 }
@@ -155,8 +155,7 @@ std::string Router::moved(const Route& route, const Command& command,
   if (route.shard != nullptr) {
     const ReplicaCore& core = route.shard->replica()->core();
     const Member& leader = core.leader();
-    const bool elsewhere = leader.valid() && leader != core.self();
-    if (elsewhere && hooks_.client_address) address = hooks_.client_address(leader.node);
+    if (leader.valid() && leader != core.self()) address = hooks_.client_address(leader.node);
   }
   int slot = route.slot;
   if (slot == Route::kNoSlot) {

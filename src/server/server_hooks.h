@@ -48,37 +48,41 @@ class SetAside;
 class SharedKeeper;
 struct ShardStep;
 
-// All optional: without a hook the figure is 0, as in the simulation.
+// All are optional. Without a hook the figure is 0, as in the simulation.
 struct ServerHooks {
+  // The default of a hook whose absence needs no case of its own.
+  template <typename Result>
+  static constexpr auto kNone = [](auto...) { return Result(); };
+
   std::function<void()> shutdown;                 // SHUTDOWN was asked for
   std::function<void()> exit_now;                 // the same where nothing can be waited for
   std::function<Status(const Options&)> rewrite;  // CONFIG REWRITE
   // CONFIG SET of cluster.*: goes over to these options, or says why not.
   std::function<Status(const Options&)> change_group;
   std::function<Status(const TlsOptions&)> change_tls;  // CONFIG SET of tls.*; likewise
-  std::function<CertificateLife()> certificate;
-  std::function<std::vector<Problem>()> problems;  // that only the process around it knows of
-  std::function<uint64_t()> memory_used;           // bytes allocated now
-  std::function<std::string()> allocator_name;     // "jemalloc-5.3.0"
-  std::function<std::string()> allocator_stats;    // MEMORY MALLOC-STATS
-  std::function<AllocatorUsage()> allocator_usage;
+  std::function<CertificateLife()> certificate = kNone<CertificateLife>;  // all 0 without TLS
+  std::function<std::vector<Problem>()> problems = kNone<std::vector<Problem>>;  // of the process
+  std::function<uint64_t()> memory_used;         // bytes allocated now
+  std::function<std::string()> allocator_name;   // "jemalloc-5.3.0"
+  std::function<std::string()> allocator_stats;  // MEMORY MALLOC-STATS
+  std::function<AllocatorUsage()> allocator_usage = kNone<AllocatorUsage>;
   std::function<slabs::Usage()> slab_usage;
-  std::function<uint64_t()> malloc_padding;  // as of the last call of memory_used
-  const Clients* gateway_clients = nullptr;  // of a gateway in this process
-  std::function<void()> while_busy;          // looks after those clients from within a script
-  std::function<void()> purge_memory;        // MEMORY PURGE
-  std::function<void(uint64_t most_resident)> trim_memory;
+  std::function<uint64_t()> malloc_padding = kNone<uint64_t>;  // as of the last memory_used()
+  const Clients* gateway_clients = nullptr;                    // of a gateway in this process
+  std::function<void()> while_busy = kNone<void>;    // serves those clients from within a script
+  std::function<void()> purge_memory = kNone<void>;  // MEMORY PURGE
+  std::function<void(uint64_t most_resident)> trim_memory = kNone<void>;
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
-  std::function<StoreFormat()> store_format;  // 0 until the store is loaded
-  std::function<Belonging()> belonging = [] { return Belonging(); };
+  std::function<StoreFormat()> store_format = kNone<StoreFormat>;  // 0 until the store is loaded
+  std::function<Belonging()> belonging = kNone<Belonging>;
   std::function<void()> order_founding;  // SHARD FOUND
   // "HOST:PORT" of a member for clients; empty: unknown.
-  std::function<std::string(NodeId)> client_address;
+  std::function<std::string(NodeId)> client_address = kNone<std::string>;
   // In a cluster: "HOST:PORT" of who serves a slot that is not here; empty: nobody, as is known.
-  std::function<std::string(SlotId)> moved_to;
+  std::function<std::string(SlotId)> moved_to = kNone<std::string>;
   // What connects to a node of the group; see GroupPeer.
-  std::function<GroupPeer(NodeId)> group_peer;
+  std::function<GroupPeer(NodeId)> group_peer = kNone<GroupPeer>;
   // A node of a cluster with coordinators: what it knows of it, and who it is; empty: none.
   std::function<const ClusterMap*()> cluster_map;
   std::function<Member()> cluster_self;
@@ -102,10 +106,6 @@ struct ServerHooks {
   // Bytes that a single command may take beside the data: its reply, or what its script keeps.
   uint64_t memory_for_one() const {
     return std::max<uint64_t>(1 << 30, process.usable_memory_bytes / 16);
-  }
-  // Without TLS the certificate's times are 0.
-  CertificateLife certificate_life() const {
-    return certificate ? certificate() : CertificateLife();
   }
   std::array<Devices*, 2> devices() const { return {wal, volumes}; }
 };

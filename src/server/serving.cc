@@ -102,7 +102,7 @@ SubscriberLinks::Source Server::as_source() const {
   };
   if (hooks_.cluster_map) {
     for (const NodeRecord& node : hooks_.cluster_map()->nodes) add(node.id, node.resp_address);
-  } else if (hooks_.client_address && options_.replication != Replication::kNone) {
+  } else if (options_.replication != Replication::kNone) {
     // Only a member names the others: a single server may still list its former group.
     for (const GroupMember& member : options_.cluster_members) {
       add(member.node, hooks_.client_address(member.node));

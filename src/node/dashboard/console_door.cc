@@ -90,7 +90,8 @@ void ConsoleDoor::follow_nodes() {
   }
   const Shard* shard = server_.shards().first();
   if (server_.options().mode != Mode::kStandalone || shard == nullptr) return;
-  const std::string primary = client_address_of(server_, shard->replica()->core().leader().node);
+  const std::string primary =
+      server_.hooks().client_address(shard->replica()->core().leader().node);
   if (primary.empty() || std::exchange(primary_, primary) == primary) return;
   ClusterMap map = map_of_one(primary);
   map.revision = revision + 1;

@@ -200,11 +200,13 @@ class Teller {
     node.state = reaches(id) ? "up" : "down";
     node.primaries = leads ? 1 : 0;
     node.copies = 1;
-    node.address = id == more_.told_by ? own_address(server_) : client_address_of(server_, id);
+    node.address = id == more_.told_by ? own_address(server_) : server_.hooks().client_address(id);
     add_figures(&node, "node");
   }
 
-  bool reaches(NodeId node) const { return node == more_.told_by || link_to(server_, node).up; }
+  bool reaches(NodeId node) const {
+    return node == more_.told_by || server_.hooks().group_peer(node).up;
+  }
 
   // A node cannot tell the connections of gateways from those of applications; the gateways can.
   uint64_t links_to(const std::string& address) const {
@@ -255,7 +257,7 @@ class Teller {
 }  // namespace
 
 std::string own_address(const Server& server) {
-  const std::string known = client_address_of(server, server.options().cluster_node);
+  const std::string known = server.hooks().client_address(server.options().cluster_node);
   const std::vector<Address> own = server.addresses();
   return known.empty() && !own.empty() ? own[0].to_string() : known;
 }

@@ -38,8 +38,7 @@ std::string who_is_too_old(CommandContext& c) {
     }
   }
   for (const NodeId node : others) {
-    const ServerHooks& hooks = c.server.hooks();
-    if (!hooks.group_peer || !hooks.group_peer(node).knows_feeds) return std::to_string(node);
+    if (!c.server.hooks().group_peer(node).knows_feeds) return std::to_string(node);
   }
   return {};
 }

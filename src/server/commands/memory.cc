@@ -80,7 +80,7 @@ void memory_malloc_stats_command(CommandContext& c) {
 }
 
 void memory_purge_command(CommandContext& c) {
-  if (c.server.hooks().purge_memory) c.server.hooks().purge_memory();
+  c.server.hooks().purge_memory();
   c.reply.ok();
 }
 

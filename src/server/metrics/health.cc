@@ -85,7 +85,7 @@ class Finder {
 
   // Only the primary knows how far a member is. A member that it does not reach is told already.
   void look_at(const PeerStatus& peer, const Replica& replica) {
-    if (link_to(server_, peer.member.node).member != peer.member) return;
+    if (server_.hooks().group_peer(peer.member.node).member != peer.member) return;
     const bool lags = peer.durable != 0 && peer.durable < replica.committed_earlier();
     if (!lags && peer.state != "snapshot") return;
     const std::string node = "node " + std::to_string(peer.member.node);
@@ -95,10 +95,10 @@ class Finder {
   void look_at(const Member& member, const Member& self) {
     if (member == self) return;
     const std::string node = "node " + std::to_string(member.node);
-    const GroupPeer peer = link_to(server_, member.node);
+    const GroupPeer peer = server_.hooks().group_peer(member.node);
     if (peer.is_stranger) return;  // The node around this server tells of that.
     if (!peer.up) {
-      const std::string address = client_address_of(server_, member.node);
+      const std::string address = server_.hooks().client_address(member.node);
       add("member " + node,
           node + " of this group is not reached" +
               (address.empty() ? "" : ", at " + address + ": start it, or check the network"));
@@ -122,8 +122,8 @@ class Finder {
     const std::vector<GroupMember>& configured = server_.options().cluster_coordinators;
     if (server_.options().mode != Mode::kStorage || configured.empty()) return;
     const auto reaches_some = [this](const std::vector<GroupMember>& all) {
-      return std::ranges::any_of(all,
-                                 [this](const auto& one) { return link_to(server_, one.node).up; });
+      return std::ranges::any_of(
+          all, [this](const auto& one) { return server_.hooks().group_peer(one.node).up; });
     };
     if (!reaches_some(configured) && !reaches_some(server_.hooks().cluster_map()->coordinators))
       add("coordinators", "no coordinator is reached: nobody takes over if a node fails");
@@ -167,11 +167,11 @@ class Finder {
     if (const auto hidden = password_hidden_by_shared(server_.options(), shared)) {
       add(hidden->name, hidden->text);
     }
-    if (server_.hooks().problems) add(server_.hooks().problems());
+    add(server_.hooks().problems());
   }
 
   void look_at_certificate() {
-    const CertificateLife life = server_.hooks().certificate_life();
+    const CertificateLife life = server_.hooks().certificate();
     const int64_t now_s = server_.clock().wall_ms() / 1000;
     if (!life.problem.empty()) add("tls-files", life.problem);
     if (!life.nears_end(now_s)) return;
@@ -242,14 +242,14 @@ bool coordinator_votes(Server& server, NodeId coordinator) {
   const std::vector<Member>& voters = core.membership().voters;
   const auto voter = std::ranges::find(voters, coordinator, &Member::node);
   if (voter == voters.end()) return false;
-  const GroupPeer peer = link_to(server, coordinator);
+  const GroupPeer peer = server.hooks().group_peer(coordinator);
   return !peer.up || peer.member == *voter;  // with another store it has lost its vote
 }
 
 std::string_view coordinator_state(Server& server, NodeId coordinator) {
   const bool is_one = server.options().mode == Mode::kCoordinator;
   const bool self = is_one && coordinator == server.options().cluster_node;
-  if (!self && !link_to(server, coordinator).up) return "down";
+  if (!self && !server.hooks().group_peer(coordinator).up) return "down";
   if (!is_one) return "up";
   if (server.shards().first()->replica()->core().leader().node == coordinator) return "leads";
   return coordinator_votes(server, coordinator) ? "follows" : "joins";

@@ -40,7 +40,7 @@ InfoProcess process_of(Server& server) {
 }
 
 void health_section(const FigureSource& s, MetricSheet& t) {
-  if (const CertificateLife life = s.hooks.certificate_life(); t.shows(life.ends_s != 0)) {
+  if (const CertificateLife life = s.hooks.certificate(); t.shows(life.ends_s != 0)) {
     t.gauge("certificate_days_left", "", life.days_left(s.now_ms / 1000),
             "Days until the certificate in tls.cert_file expires; absent without one.");
   }
@@ -301,8 +301,7 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   }
   t.line("engine", info.name);
   t.line("durability", find_option("durability")->get(s.options));
-  t.gauge("store_format", "holdfast_store_format",
-          s.hooks.store_format ? static_cast<uint64_t>(s.hooks.store_format()) : 0,
+  t.gauge("store_format", "holdfast_store_format", static_cast<uint64_t>(s.hooks.store_format()),
           "Format of the store; 5 once the upgrade to 0.3.0 is finished, 0 while it is loaded.");
   t.line("identity", hex16(s.hooks.belonging().identity));
   t.line("admitted", s.hooks.belonging().is_nobody ? "no" : "yes");

@@ -80,7 +80,7 @@ MemoryReport memory_report(Server& server) {
   report.full = server.memory().out_of_memory();
   report.startup = hooks.startup_memory;
   if (hooks.process_usage) report.process_resident = hooks.process_usage().resident_bytes;
-  if (hooks.allocator_usage) report.allocator = hooks.allocator_usage();
+  report.allocator = hooks.allocator_usage();
   for (const Session& session : server.sessions()) report.clients += session.memory();
   report.feeds = server.shards().sum(feed_bytes);
   report.indexes = server.indexing().memory();

@@ -153,8 +153,8 @@ void add_metrics(const FigureSource& s, MetricSheet& t,
     state_metrics(false, {}, {}, 0, t);
   } else {
     add_slow(server->executor().logs().slow, server->latency(), t);
-    state_metrics(why_not_ready(*server).empty(), find_problems(*server),
-                  s.hooks.certificate_life(), s.now_ms, t);
+    state_metrics(why_not_ready(*server).empty(), find_problems(*server), s.hooks.certificate(),
+                  s.now_ms, t);
   }
   add_commits(s.shards, t);
   add_room(s, t);

@@ -167,12 +167,10 @@ void cluster_slot_stats(CommandContext& c) {
 void links(CommandContext& c) {
   const ClusterMap* map = cluster(c);
   if (map == nullptr) return;
-  const auto& peer = c.server.hooks().group_peer;
   const auto late = c.reply.late();
   uint64_t count = 0;
   for (const NodeRecord& node : map->nodes) {
-    const GroupPeer link = peer ? peer(node.id) : GroupPeer{};
-    if (!link.up) continue;
+    if (!c.server.hooks().group_peer(node.id).up) continue;
     ++count;
     const Facts facts{c.reply};
     c.reply.map(6);

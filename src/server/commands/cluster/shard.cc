@@ -32,9 +32,8 @@ const ReplicaCore* group_core(CommandContext& c) {
 const ReplicaCore* leading_core(CommandContext& c) {
   const ReplicaCore* core = group_core(c);
   if (core == nullptr || core->serving()) return core;
-  const auto& address = c.server.hooks().client_address;
-  const bool known = core->leader().valid() && core->leader() != core->self() && address;
-  const std::string where = known ? address(core->leader().node) : std::string();
+  const bool known = core->leader().valid() && core->leader() != core->self();
+  const std::string where = known ? c.server.hooks().client_address(core->leader().node) : "";
   c.fail(where.empty() ? std::string(errors::kNotServed) : errors::moved(0, where));
   return nullptr;
 }
@@ -55,8 +54,7 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
   });
   const bool self = member == core.self();
   const ServerHooks& hooks = c.server.hooks();
-  GroupPeer link;
-  if (hooks.group_peer && !self) link = hooks.group_peer(member.node);
+  const GroupPeer link = self ? GroupPeer() : hooks.group_peer(member.node);
   const bool connected = link.up && link.member == member;
   const int64_t now_ns = c.server.clock().boot_ns();
   const bool heard = peer != peers.end() && peer->heard_ns > 0;
@@ -64,7 +62,7 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
   c.reply.map(13);
   facts.number("node", member.node);
   facts.text("store", hex16(member.store));
-  facts.text("address", hooks.client_address ? hooks.client_address(member.node) : "");
+  facts.text("address", hooks.client_address(member.node));
   facts.text("kind", votes ? "voter" : "learner");
   facts.text("state", self ? "self" : peer != peers.end() ? peer->state : "unknown");
   facts.number("next", self ? core.last().seq + 1 : peer != peers.end() ? peer->next : 0);
@@ -143,8 +141,7 @@ void handover(CommandContext& c) {
   const std::string name = "ERR node " + std::to_string(node);
   const std::vector<Member> voters = members_of_node(core->membership().voters, node);
   if (voters.empty()) return c.fail(name + " has no vote in this group");
-  GroupPeer link;
-  if (c.server.hooks().group_peer) link = c.server.hooks().group_peer(node);
+  const GroupPeer link = c.server.hooks().group_peer(node);
   const auto connected = std::find(voters.begin(), voters.end(), link.member);
   if (!link.up || connected == voters.end()) return c.fail(name + " is not connected");
   c.shard().replica()->step(HandOver{*connected});
@@ -171,8 +168,7 @@ void add_member(CommandContext& c) {
     return c.fail(name + " is not among " +
                   (coordinator ? "cluster.coordinators" : "cluster.members"));
   }
-  GroupPeer link;
-  if (c.server.hooks().group_peer) link = c.server.hooks().group_peer(node);
+  const GroupPeer link = c.server.hooks().group_peer(node);
   Membership to = core->membership();
   for (const std::vector<Member>* members : {&to.voters, &to.learners}) {
     for (const Member& member : members_of_node(*members, node)) {
@@ -242,7 +238,7 @@ Status finish_upgrade(CommandContext& c, std::vector<NodeId>* others) {
     return hooks.admin->carry_out(FinishUpgrade{}).status();
   }
   for (const NodeId node : *others) {
-    if (hooks.group_peer && hooks.group_peer(node).knows_newest_format) continue;
+    if (hooks.group_peer(node).knows_newest_format) continue;
     return Status::unavailable("node " + std::to_string(node) +
                                " has an older version, or cannot be reached: upgrade it");
   }
@@ -268,9 +264,7 @@ void shard_upgrade(CommandContext& c) {
   if (const Status status = finish_upgrade(c, &others); !status.ok())
     return c.fail("ERR " + status.message());
   const auto confirmed = [&hooks, &engine = c.shard().engine(), others](ReplyWriter& reply) {
-    const auto has_it = [&hooks](NodeId node) {
-      return hooks.group_peer && hooks.group_peer(node).has_newest_format;
-    };
+    const auto has_it = [&hooks](NodeId node) { return hooks.group_peer(node).has_newest_format; };
     const bool all = engine.info().allows(kNewestFormat) && std::ranges::all_of(others, has_it);
     if (all) reply.ok();
     return all;
