@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "replica/cluster_map.h"
 #include "resp/protocol/reply_writer.h"

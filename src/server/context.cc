@@ -182,10 +182,7 @@ Random& CommandContext::random() const { return executor.random(); }
 
 void CommandContext::emit(const Effect& effect) {
   if (!shard_->serves()) throw AskPrimary{};
-  if (!has_key(effect.type)) {
-    shard_->emit(effect);
-    return;
-  }
+  if (!has_key(effect.type)) return shard_->emit(effect);
   if (client.front.tracking().watches()) client.front.tracking().next_change_is_by(client);
   const bool may_be_new = notifies(NotifyClass::kNew) && !keyspace_->find(effect.db, effect.key);
   shard_->emit(effect);

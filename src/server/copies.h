@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "resp/commit_point.h"
-#include "server/server_hooks.h"
 
 namespace holdfast {
 

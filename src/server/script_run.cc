@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/reactor/beacon.h"
+#include "server/commands/arguments.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/server.h"
@@ -51,37 +52,27 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
   if (c.origin.cross_shard != nullptr && !all.over_shards.empty() &&
       all.over_shards_bytes - all.over_shards.front()->noted_bytes_ > kMaxSuspendedBytes) {
     c.origin.cross_shard->fail(kTooManyScripts);
-    c.fail(kTooManyScripts);
-    return false;
+    return refuse(c, kTooManyScripts);
   }
   if ((flags & kScriptCompat) != 0) return true;
   if ((flags & kScriptNoCluster) != 0 && c.server.shards().spreads(c.client.settings.db)) {
-    c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.");
-    return false;
+    return refuse(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
   }
   if ((flags & kScriptNoWrites) != 0) return true;
   const std::string_view no_room =
       c.server.admission().refusal(&c.shard(), allows_oom(c, flags) ? kWrite : kWrite | kDenyOom);
   if (no_room == errors::kOutOfMemory) {
-    c.fail(
-        "OOM allow-oom flag is not set on the script, can not run it when used memory > "
-        "'maxmemory'");
-    return false;
+    return refuse(c,
+                  "OOM allow-oom flag is not set on the script, can not run it when used memory > "
+                  "'maxmemory'");
   }
   if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
     c.origin.request.nesting.turned_away = true;
-    c.fail("READONLY Can not run script with write flag on readonly replica.");
-    return false;
+    return refuse(c, "READONLY Can not run script with write flag on readonly replica.");
   }
-  if (!no_room.empty()) {
-    c.fail(no_room);
-    return false;
-  }
-  if (read_only_command) {
-    c.fail("ERR Can not execute a script with write flag using *_ro command.");
-    return false;
-  }
-  return true;
+  if (!no_room.empty()) return refuse(c, no_room);
+  return !read_only_command ||
+         refuse(c, "ERR Can not execute a script with write flag using *_ro command.");
 }
 
 bool ScriptRun::may_use_all_keys(const FrontClient& client, const Shards& shards) {

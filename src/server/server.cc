@@ -5,7 +5,6 @@
 #include <span>
 #include <utility>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/net/memory_conn.h"
 #include "base/text/quoted.h"

@@ -56,7 +56,6 @@ struct Loading {
 class CrossShard;
 class Failover;
 class Followers;
-struct Followed;
 class Migrations;
 class RedisSource;
 
@@ -188,7 +187,6 @@ class Server {
   // following.cc
   std::unique_ptr<RedisSource> make_source(Net& net);
   void prepare_for_followers(Net& net);
-  void follow_next(Followed whom);
 
   // All entries of this turn. Once a turn.
   Dependency entries_of_turn();

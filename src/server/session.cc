@@ -2,7 +2,6 @@
 #include "server/session.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "base/log.h"

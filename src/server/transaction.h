@@ -5,8 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
-#include <list>
 #include <memory_resource>
 #include <span>
 #include <string>

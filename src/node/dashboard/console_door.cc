@@ -6,7 +6,6 @@
 #include "node/machine/machine_node.h"
 #include "replica/replica.h"
 #include "server/cluster_admin.h"
-#include "server/copies.h"
 #include "server/server.h"
 
 namespace holdfast {

@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "replica/replica.h"
-#include "server/copies.h"
 #include "server/metrics/health.h"
 #include "server/server.h"
 

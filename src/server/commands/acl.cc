@@ -2,7 +2,6 @@
 // resp/acl/acl_user.h; closing clients and the file's I/O are the server's (resp/acl/access.cc).
 #include <algorithm>
 #include <string>
-#include <vector>
 
 #include "base/random.h"
 #include "base/sha.h"

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "replica/shard.h"
+#include "resp/facts.h"
 #include "resp/help.h"
 #include "resp/modules.h"
 #include "server/commands/checkpoint_wait.h"
@@ -121,15 +122,13 @@ void time_of_day(Call& c) {
 // --- modules: none can be loaded ---
 
 void module_list(CommandContext& c) {
+  const Facts facts{c.reply};
   c.reply.array(std::size(kBuiltInModules));
   for (const BuiltInModule& module : kBuiltInModules) {
     c.reply.map(4);
-    c.reply.bulk("name");
-    c.reply.bulk(module.name);
-    c.reply.bulk("ver");
-    c.reply.integer(module.version);
-    c.reply.bulk("path");
-    c.reply.bulk("");
+    facts.text("name", module.name);
+    facts.number("ver", module.version);
+    facts.text("path", "");
     c.reply.bulk("args");
     c.reply.array(0);
   }

@@ -5,7 +5,6 @@
 // a key that has expired is in no listing, though DBSIZE counts it until it is erased, as Redis's
 // does; a key that may yet be prolonged has not expired; emptying a database that is empty changes
 // nothing.
-#include <algorithm>
 #include <bitset>
 #include <optional>
 #include <string>

@@ -1,7 +1,6 @@
 // FEED: changes of keys, told in a stream that any client reads (server/feed/feed_writer.h).
 #include <algorithm>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "replica/cluster_map.h"

@@ -1,6 +1,5 @@
 // OPLOG: a command of our own: what is in a shard's log, in words. Entries that are committed and
 // still kept: those behind the checkpoint before the last in a group, behind the last one alone.
-#include <algorithm>
 #include <string>
 #include <vector>
 

@@ -5,7 +5,6 @@
 // Threads: the reactor's only.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>

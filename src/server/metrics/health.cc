@@ -12,7 +12,6 @@
 #include "resp/acl/hidden_password.h"
 #include "resp/largest_clients.h"
 #include "server/cluster_admin.h"
-#include "server/copies.h"
 #include "server/cross_shard/cross_shard.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"

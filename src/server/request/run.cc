@@ -3,11 +3,9 @@
 //
 // A request that has to wait stays in the buffer, and then takes all steps again.
 #include <algorithm>
-#include <utility>
 
 #include "base/assert.h"
 #include "replica/replica.h"
-#include "resp/protocol/refusals.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/gateways/gateway_link.h"
 #include "server/request/preparation.h"

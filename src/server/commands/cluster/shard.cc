@@ -1,7 +1,6 @@
 // SHARD: a command of our own: the group of replicas that this server is a member of, and what an
 // operator may ask of it. Every member answers SHARD INFO; the rest is the primary's.
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <vector>
 

@@ -53,16 +53,10 @@ void key_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   if (!parse_key_condition(c, &condition) || !parse_time(c, base_ms, unit_ms, &at_ms)) return;
   const KeyRef key = c.key(1);
   Object* object = c.find_write(key);
-  if (object == nullptr) {
-    c.reply.integer(0);
-    return;
-  }
+  if (object == nullptr) return c.reply.integer(0);
   touch(c, object);
   const int64_t current = object->expire_at_ms();
-  if (!condition.allows(current, at_ms)) {
-    c.reply.integer(0);
-    return;
-  }
+  if (!condition.allows(current, at_ms)) return c.reply.integer(0);
   if (c.has_passed(at_ms)) {
     delete_key(c, key);
   } else {

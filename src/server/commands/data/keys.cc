@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <limits>
-#include <memory>
 #include <string_view>
 
 #include "base/mutant.h"

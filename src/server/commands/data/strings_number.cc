@@ -1,7 +1,6 @@
 // INCR and its kin: strings as numbers. The effect is the new value, with the expiry kept, so that
 // applying it needs no arithmetic.
 #include <algorithm>
-#include <array>
 #include <cfloat>
 #include <cmath>
 #include <limits>

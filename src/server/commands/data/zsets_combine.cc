@@ -209,10 +209,7 @@ void zset_combine(CommandContext& c, Operation operation, bool count_only = fals
       zset_subtract(inputs, &result);
       break;
   }
-  if (call.store) {
-    store_zset(c, c.key(1), std::move(result), c.command.spec.name);
-    return;
-  }
+  if (call.store) return store_zset(c, c.key(1), std::move(result), c.command.spec.name);
   begin_items(c, result.size(), call.with_scores);
   for (const ZsetItem& item : result.in_order()) reply_item(c, item, call.with_scores);
 }
