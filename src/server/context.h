@@ -173,6 +173,7 @@ class CommandContext : public Call {
   // The whole value of any type: of a string its bytes, of a collection as its encode() gives it.
   void put_value(DbId db, const KeyRef& key, ObjectType type, std::string_view bytes,
                  int64_t expire_at_ms) {
+    if (notifies()) expire(db, key);
     emit(type == ObjectType::kString ? Effect::put_string(db, key, bytes, expire_at_ms)
                                      : Effect::put_value(db, key, bytes, expire_at_ms));
   }

@@ -198,11 +198,14 @@ TEST_CASE("events: overwriting a key that has expired tells of both") {
                                                 {"GETSET", "k", "w"},
                                                 {"RENAME", "other", "k"},
                                                 {"COPY", "other", "k"},
-                                                {"BITOP", "NOT", "k", "other"}}) {
+                                                {"BITOP", "NOT", "k", "other"},
+                                                {"SUNIONSTORE", "k", "set"},
+                                                {"ZUNIONSTORE", "k", "1", "set"}}) {
     CAPTURE(write[0]);
     CommandFixture f(tell_all);
     f.run({"DEBUG", "SET-ACTIVE-EXPIRE", "0"});
     f.run({"SET", "other", "o"});
+    f.run({"SADD", "set", "m"});
     f.run({"SET", "k", "v", "PX", "100"});
     f.advance_ms(200);
     TestClient& listener = f.connect();

@@ -192,7 +192,6 @@ void set_store(CommandContext& c, const Members& result) {
   std::string bytes;
   bytes.reserve(result.packed.size() + kMaxVarintBytes);
   encode_set_of(result.packed, result.count, &bytes);
-  if (c.notifies()) c.find_write(key);  // that it has expired is told before
   c.put_value(c.db(), key, ObjectType::kSet, bytes, 0);
   c.reply.integer(static_cast<int64_t>(result.count));
   c.notify(NotifyClass::kSet, c.command.spec.name, key);
