@@ -2,6 +2,7 @@
 #include "server/gateways/gateway_hub.h"
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/sha.h"
@@ -17,38 +18,38 @@ void GatewayHub::join(ClientConn& client, uint64_t number, std::string_view proo
   const auto proves = [&](const std::string& secret) {
     return !secret.empty() && equal_in_constant_time(proof, proof_of(secret, number));
   };
-  trusted_.erase(number);
-  if (proves(options.cluster_secret) || proves(options.cluster_previous_secret)) {
-    trusted_.insert(number);
-  }
-  ClientConn* before = front_.clients().find(std::exchange(clients_[number], client.id()));
+  const bool trusted = proves(options.cluster_secret) || proves(options.cluster_previous_secret);
+  const Joined earlier = std::exchange(joined_[number], {client.id(), trusted});
+  ClientConn* before = front_.clients().find(earlier.client);
   if (before != nullptr && before != &client) before->close_now("its gateway has joined again");
   tell_shared(number, true);
   tell_members();
 }
 
 uint64_t GatewayHub::number_of(const ClientConn& client) const {
-  for (const auto& [number, id] : clients_) {
-    if (id == client.id()) return number;
+  for (const auto& [number, gateway] : joined_) {
+    if (gateway.client == client.id()) return number;
   }
   return 0;
 }
 
 bool GatewayHub::send(const ClientConn& from, uint64_t to, std::string_view message) {
   const uint64_t sender = number_of(from);
-  if (sender != 0 && clients_.contains(to)) {
+  if (sender != 0 && joined_.contains(to)) {
     push(to, std::vector<std::string>{"message", std::to_string(sender), std::string(message)});
   }
   return sender != 0;
 }
 
 void GatewayHub::shared_changed(bool catching_up) {
-  for (const auto& [number, id] : clients_) tell_shared(number, catching_up);
+  for (const auto& [number, gateway] : joined_) tell_shared(number, catching_up);
 }
 
 void GatewayHub::look() {
-  const auto is_gone = [this](const auto& each) { return !front_.clients().find(each.second); };
-  if (std::erase_if(clients_, is_gone) > 0) tell_members();
+  const auto is_gone = [this](const auto& each) {
+    return !front_.clients().find(each.second.client);
+  };
+  if (std::erase_if(joined_, is_gone) > 0) tell_members();
 }
 
 void GatewayHub::note_upgrading() {
@@ -61,7 +62,7 @@ bool GatewayHub::was_upgrading_lately() const {
 
 void GatewayHub::tell_shared(uint64_t number, bool late) {
   SharedState state = front_.access().shared();
-  if (!trusted_.contains(number)) state.key.clear();
+  if (!joined_.at(number).trusted) state.key.clear();
   std::vector<std::string> words{"shared", state.encode()};
   if (late) words.emplace_back("late");
   push(number, words);
@@ -69,13 +70,13 @@ void GatewayHub::tell_shared(uint64_t number, bool late) {
 
 void GatewayHub::tell_members() {
   std::vector<std::string> words{"members"};
-  for (const auto& [number, id] : clients_) words.push_back(std::to_string(number));
-  for (const auto& [number, id] : clients_) push(number, words);
+  for (const auto& [number, gateway] : joined_) words.push_back(std::to_string(number));
+  for (const auto& [number, gateway] : joined_) push(number, words);
 }
 
 void GatewayHub::push(uint64_t number, std::span<const std::string> words) {
   constexpr uint64_t kMaxUnsentBytes = 64 << 20;
-  ClientConn* client = front_.clients().find(clients_.at(number));
+  ClientConn* client = front_.clients().find(joined_.at(number).client);
   if (client == nullptr || client->closing()) return;
   if (client->unsent_bytes() > kMaxUnsentBytes) return client->close_now("it does not read");
   client->reply.push(words.size());

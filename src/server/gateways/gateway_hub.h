@@ -13,7 +13,6 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -43,13 +42,17 @@ class GatewayHub {
   bool was_upgrading_lately() const;
 
  private:
+  struct Joined {
+    uint64_t client = 0;   // the id of its connection
+    bool trusted = false;  // It knows the secret.
+  };
+
   void push(uint64_t number, std::span<const std::string> words);
   void tell_shared(uint64_t number, bool late);
   void tell_members();
 
   Front& front_;
-  std::map<uint64_t, uint64_t> clients_;  // their ids, by the gateway's number
-  std::set<uint64_t> trusted_;            // the numbers of those that know the secret
+  std::map<uint64_t, Joined> joined_;  // by the gateway's number
   int64_t upgrading_until_ns_ = INT64_MIN;
 };
 
