@@ -290,10 +290,10 @@ Status Node::make_server() {
   hooks.order_founding = [this] { label_.order_founding(); };
   hooks.client_address = [this](NodeId node) { return role_->peering().client_address(node); };
   hooks.group_peer = [this](NodeId node) { return role_->peering().peer(node); };
+  hooks.log_failed = [this](const Status& failure) { log_failed(failure); };
   role_->add_hooks(hooks);
   server_ = std::make_unique<Server>(reactor_, system_.net, system_.random, options_, shards(),
                                      std::move(hooks));
-  server_->on_log_failure([this](const Status& failure) { log_failed(failure); });
   dashboard_ = std::make_unique<Dashboard>(system_, *server_, [this] { return net(); });
   look_for_problems();
   hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());

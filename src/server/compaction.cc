@@ -28,7 +28,7 @@ uint64_t unused_in(const slabs::Usage& usage) { return usage.active - usage.bloc
 void Compaction::look(uint64_t used) {
   used_ = used;
   if (running_) return keep_pace();
-  const slabs::Usage now = usage();
+  const slabs::Usage now = usage_();
   stuck_bytes_ = std::min(stuck_bytes_, unused_in(now));
   const uint64_t share = options_.memory_limit > 0 ? options_.memory_limit / kUnusedShareOfLimit
                                                    : now.blocks / kUnusedShareOfData;
@@ -40,7 +40,7 @@ void Compaction::start() {
   HF_ASSERT(!running_ && walks_.empty());
   running_ = true;
   for (const Shard* shard : shards_.all()) walks_.push_back({shard->id()});
-  at_start_ = usage();
+  at_start_ = usage_();
   seen_bytes_ = freed_bytes_ = 0;
   rests_ns_ = reactor_.clock().mono_ns();
   slabs::begin_pass();
@@ -85,10 +85,9 @@ bool Compaction::step() {
 void Compaction::keep_pace() {
   constexpr double kAtOnce = 0.25;  // of the growth
   const uint64_t limit = options_.memory_limit;
-  const slabs::Usage now = usage();
+  const slabs::Usage now = usage_();
   const double progress = double(seen_bytes_) / double(std::max<uint64_t>(at_start_.blocks, 1));
   const double growth = double(limit) / kGrowthShare * (kAtOnce + (1 - kAtOnce) * progress);
-  const bool was_behind = behind_;
   const uint64_t held = used_ + unused_in(now);
   const bool slabs_grow = held > limit && double(now.active) > double(at_start_.active) + growth;
   // What grows outside of the slabs, as an index does, displaces values and leaves their room
@@ -96,7 +95,7 @@ void Compaction::keep_pace() {
   const bool gaps_grow = held > limit + limit / kExcessShare &&
                          double(unused_in(now)) > double(unused_in(at_start_)) + growth;
   behind_ = running_ && limit > 0 && (slabs_grow || gaps_grow);
-  if (behind_ != was_behind) host_.behind(behind_);
+  memory_.set_compaction_behind(behind_);
 }
 
 void Compaction::end() {

@@ -23,27 +23,24 @@
 #include "options/options.h"
 #include "replica/shards.h"
 #include "resp/server_stats.h"
+#include "server/memory_limit.h"
 #include "server/search/indexing.h"
 
 namespace holdfast {
 
 class Compaction {
  public:
-  struct Host {
-    // Of the process. Empty in a simulation, whose nodes share their slabs.
-    std::function<slabs::Usage()> usage;
-    std::function<void(bool)> behind;  // told when that changes
-  };
-
-  // All references outlive the object.
+  // All references outlive the object. `usage` is that of the process. It gives zeros in a
+  // simulation, whose nodes share their slabs.
   Compaction(Reactor& reactor, const Options& options, Shards& shards, Indexing& indexing,
-             ServerStats& stats, Host host)
+             MemoryLimit& memory, ServerStats& stats, std::function<slabs::Usage()> usage)
       : reactor_(reactor),
         options_(options),
         shards_(shards),
         indexing_(indexing),
+        memory_(memory),
         stats_(stats),
-        host_(std::move(host)) {}
+        usage_(std::move(usage)) {}
   ~Compaction();
   Compaction(const Compaction&) = delete;
   Compaction& operator=(const Compaction&) = delete;
@@ -61,7 +58,6 @@ class Compaction {
     search::Indexes::Compacted indexes = {};
   };
 
-  slabs::Usage usage() const { return host_.usage ? host_.usage() : slabs::Usage(); }
   void start();
   void slice();
   bool step();
@@ -72,8 +68,9 @@ class Compaction {
   const Options& options_;
   Shards& shards_;
   Indexing& indexing_;
+  MemoryLimit& memory_;
   ServerStats& stats_;
-  const Host host_;
+  const std::function<slabs::Usage()> usage_;
   bool running_ = false;
   bool behind_ = false;
   std::vector<Walk> walks_;

@@ -211,7 +211,7 @@ uint64_t MemoryLimit::evict_keys(Hosted& hosted, Eviction::Enough enough) {
       options_.memory_policy, enough, reactor_.clock().wall_ms(),
       kEvictBudgetUs / static_cast<int64_t>(shards_.served().size()),
       [&](DbId db, const KeyRef& key) {
-        ++stats_.evicted_keys;
+        ++front_.stats().evicted_keys;
         if (hosted.owed > 0) --hosted.owed;
         front_.key_event(NotifyClass::kEvicted, "evicted", shards_.logical(db), key.bytes);
       });

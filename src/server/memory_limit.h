@@ -56,12 +56,11 @@ class MemoryLimit {
 
   // All references outlive the object.
   MemoryLimit(Reactor& reactor, const Options& options, Shards& shards, Front& front,
-              ServerStats& stats, LatencyMonitor& latency, Host host)
+              LatencyMonitor& latency, Host host)
       : reactor_(reactor),
         options_(options),
         shards_(shards),
         front_(front),
-        stats_(stats),
         latency_(latency),
         host_(std::move(host)) {}
   ~MemoryLimit() { reactor_.cancel(timer_); }
@@ -148,7 +147,6 @@ class MemoryLimit {
   const Options& options_;
   Shards& shards_;
   Front& front_;
-  ServerStats& stats_;
   LatencyMonitor& latency_;
   const Host host_;
   std::vector<std::unique_ptr<Hosted>> hosted_;

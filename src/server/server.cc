@@ -237,7 +237,7 @@ void Server::on_failure(const Status& status) {
   for (const auto& [id, client] : front_.clients().all()) {
     if (client->output.held()) client->close_now("the log failed: the outcome is unknown");
   }
-  if (on_log_failure_) on_log_failure_(status);
+  hooks_.log_failed(status);
 }
 
 // An older `holdfast rescue` has left the open transactions of a cluster in the store. Another

@@ -77,11 +77,6 @@ class Server {
   // Where it listens, ports resolved.
   std::vector<Address> addresses() const { return front_.clients().addresses(); }
 
-  // Called once, when the log failed: the node stops.
-  void on_log_failure(std::function<void(const Status&)> hook) {
-    on_log_failure_ = std::move(hook);
-  }
-
   Reactor& reactor() { return reactor_; }
   Clock& clock() { return reactor_.clock(); }
   Random& random() { return random_; }
@@ -211,14 +206,13 @@ class Server {
   std::vector<Hosted> hosted_;  // in the order of shards_.all()
   ServerHooks hooks_;
   Router router_{options_, shards_, hooks_};
-  std::function<void(const Status&)> on_log_failure_;
   const CommandTable& commands_ = all_commands();
   Front front_;
   AclUser source_user_{"source", front_.access().acl().commands(), true};  // who may do everything
   std::unique_ptr<RedisSource> source_;
   Executor executor_{clock(), random_, options_, shards_,   router_,
                      front_,  hooks_,  *source_, admission_};
-  MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
+  MemoryLimit memory_{reactor_, options_, shards_, front_, latency(), memory_host()};
   Admission admission_{reactor_, options_,        shards_, memory_, front_.clients().memory(),
                        stats(),  admission_host()};
   Scripting scripting_{
@@ -235,10 +229,8 @@ class Server {
   SubscriberLinks subscriber_links_{front_.clients(), [this] { return as_source(); }};
   FeedWriter feeds_{shards_};
   Indexing indexing_{reactor_, memory_};
-  Compaction compaction_{
-      reactor_, options_,
-      shards_,  indexing_,
-      stats(),  {hooks_.slab_usage, [this](bool on) { memory_.set_compaction_behind(on); }}};
+  Compaction compaction_{reactor_, options_, shards_,          indexing_,
+                         memory_,  stats(),  hooks_.slab_usage};
   std::set<uint64_t> lookers_;  // sessions
   WatchedKeys watched_keys_{shards_};
   std::unique_ptr<Followers> followers_;

@@ -57,6 +57,7 @@ struct ServerHooks {
   std::function<void()> shutdown;                 // SHUTDOWN was asked for
   std::function<void()> exit_now;                 // the same where nothing can be waited for
   std::function<Status(const Options&)> rewrite;  // CONFIG REWRITE
+  std::function<void(const Status&)> log_failed = kNone<void>;  // called once; the node stops
   // CONFIG SET of cluster.*: goes over to these options, or says why not.
   std::function<Status(const Options&)> change_group;
   std::function<Status(const TlsOptions&)> change_tls;  // CONFIG SET of tls.*; likewise
@@ -66,7 +67,7 @@ struct ServerHooks {
   std::function<std::string()> allocator_name;   // "jemalloc-5.3.0"
   std::function<std::string()> allocator_stats;  // MEMORY MALLOC-STATS
   std::function<AllocatorUsage()> allocator_usage = kNone<AllocatorUsage>;
-  std::function<slabs::Usage()> slab_usage;
+  std::function<slabs::Usage()> slab_usage = kNone<slabs::Usage>;
   std::function<uint64_t()> malloc_padding = kNone<uint64_t>;  // as of the last memory_used()
   const Clients* gateway_clients = nullptr;                    // of a gateway in this process
   std::function<void()> while_busy = kNone<void>;    // serves those clients from within a script

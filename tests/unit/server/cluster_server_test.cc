@@ -598,9 +598,10 @@ TEST_CASE("cluster server: keys of all shards are evicted, each its part") {
 }
 
 TEST_CASE("cluster server: a log that fails ends the sessions that wait for it") {
-  ClusterFixture f(2);
   int told = 0;
-  f.server().on_log_failure([&told](const Status&) { ++told; });
+  ServerHooks hooks;
+  hooks.log_failed = [&told](const Status&) { ++told; };
+  ClusterFixture f(2, hooks);
   f.engine(0).hold();
   const auto a = f.connect();
   const auto b = f.connect();

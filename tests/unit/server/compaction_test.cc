@@ -89,8 +89,8 @@ TEST_CASE("compaction: a pass that is behind makes up for a long turn") {
     ServerStats& stats = f.server().stats();
     stats.blocks_left = 0;
     slabs::Usage usage{.blocks = kLimit, .active = kLimit + kLimit / 8};
-    Compaction compaction(reactor, f.options(), f.server().shards(), f.server().indexing(), stats,
-                          {[&usage] { return usage; }, [](bool) {}});
+    Compaction compaction(reactor, f.options(), f.server().shards(), f.server().indexing(),
+                          f.server().memory(), stats, [&usage] { return usage; });
     compaction.look(kLimit);
     if (is_behind) usage.active += kLimit / 8;
     compaction.look(kLimit);

@@ -11,7 +11,8 @@ namespace {
 
 struct HeldFixture {
   HeldFixture() : HeldFixture(std::make_unique<ScriptedEngine>()) {}
-  explicit HeldFixture(std::unique_ptr<ScriptedEngine> e) : engine(e.get()), f({}, std::move(e)) {}
+  explicit HeldFixture(std::unique_ptr<ScriptedEngine> e, ServerHooks hooks = {})
+      : engine(e.get()), f({}, std::move(e), 1, std::move(hooks)) {}
 
   // Completions run within a turn, as those of every engine do.
   void release_all() {
@@ -161,10 +162,11 @@ TEST_CASE("held replies: releasing one group releases what it covers and no more
 }
 
 TEST_CASE("held replies: a failed log closes the sessions whose outcome is unknown, no others") {
-  HeldFixture h;
-  REQUIRE(h.f.run({"SET", "other", "o"}) == "+OK\r\n");
   bool told = false;
-  h.f.server().on_log_failure([&told](const Status&) { told = true; });
+  ServerHooks hooks;
+  hooks.log_failed = [&told](const Status&) { told = true; };
+  HeldFixture h(std::make_unique<ScriptedEngine>(), hooks);
+  REQUIRE(h.f.run({"SET", "other", "o"}) == "+OK\r\n");
   h.engine->hold();
   TestClient& writer = h.f.connect();
   TestClient& reader = h.f.connect();
