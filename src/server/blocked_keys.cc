@@ -112,15 +112,11 @@ void BlockedKeys::after(Shard& shard, const Effect& effect, bool emptied) {
     case EffectType::kMapDatabases:
       for (auto& entry : registry_) mark_ready(entry);
       return;
-    case EffectType::kErase:
-      key_changed(shard, effect, true);
-      return;
     default:
-      if (emptied || may_end_a_wait(effect)) key_changed(shard, effect, emptied);
+      break;
   }
-}
-
-void BlockedKeys::key_changed(Shard& shard, const Effect& effect, bool gone) {
+  const bool gone = emptied || effect.type == EffectType::kErase;
+  if (!gone && !may_end_a_wait(effect)) return;
   const int db = shard.keyspace().logical(effect.db);
   const auto found = registry_.find_key(db, effect.key);
   if (found == registry_.end() || (gone && found->second.or_gone == 0)) return;

@@ -101,7 +101,6 @@ class BlockedKeys final : public ChangeListener {
   void after(Shard& shard, const Effect& effect, bool emptied) override;
 
  private:
-  void key_changed(Shard& shard, const Effect& effect, bool gone);
   void mark_ready(Registry::value_type& entry);
   bool may_go_on(const Waiter& waiter, const RegisteredKey& key) const;
   void leave(const Place& place);

@@ -22,7 +22,7 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
     crosses_slots_ = crosses_slots_ || route.crosses_slots || slot_ != route.slot;
   }
   if (command.spec.name == "select") selected_ = parse_database(args[1]).value_or(selected_);
-  if (refused || spoiled_) return;
+  if (refused || spoiled()) return;
   constexpr size_t kUsualArguments = 16;
   args_.reserve(kUsualArguments);
   commands_.push_back({&command, args_.size(), args.size()});

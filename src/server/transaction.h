@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory_resource>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -52,13 +53,10 @@ class Transaction {
 
   // --- WATCH ---
   // A watched key was changed, by that entry.
-  void spoil(const CommitPoint& by) {
-    spoiled_ = true;
-    spoiled_by_ = by;
-  }
-  bool spoiled() const { return spoiled_; }
-  const CommitPoint& spoiled_by() const { return spoiled_by_; }
-  void clear_spoiled() { spoiled_ = false; }
+  void spoil(const CommitPoint& by) { spoiled_by_ = by; }
+  bool spoiled() const { return spoiled_by_.has_value(); }
+  const CommitPoint& spoiled_by() const { return *spoiled_by_; }  // REQUIRES: spoiled()
+  void clear_spoiled() { spoiled_by_.reset(); }
 
   // A gateway begins the queue with WATCH, to have the home ask all shards whether the same
   // `watcher` still watches those keys there.
@@ -77,12 +75,11 @@ class Transaction {
  private:
   std::string_view keep(std::string_view bytes);
 
-  bool spoiled_ = false;
   uint32_t flags_ = 0;
   int selected_ = -1;  // by the last queued SELECT
   bool crosses_slots_ = false;
   int slot_ = Route::kNoSlot;
-  CommitPoint spoiled_by_;
+  std::optional<CommitPoint> spoiled_by_;
   size_t argument_bytes_ = 0;
   std::vector<Queued> commands_;
   std::vector<std::string_view> args_;

@@ -2,6 +2,7 @@
 #include "server/watched_keys.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "server/transaction.h"
 
@@ -69,10 +70,7 @@ void WatchedKeys::before(Shard& shard, const Effect& effect) {
     case EffectType::kFlushDb:
     case EffectType::kEmpty:
     case EffectType::kEmptyDb:
-      keys_go(shard, [&](int db, SlotId slot) {
-        const std::optional<SlotRange> slots = emptied_slots(effect, shard.keyspace().physical(db));
-        return slots && slots->has(slot);
-      });
+      keys_go(shard, effect);
       break;
     case EffectType::kMapDatabases:
       databases_mapped(shard, effect);
@@ -111,12 +109,14 @@ void WatchedKeys::replaced(Watchers& watchers, const Object* old, const Object* 
   }
 }
 
-void WatchedKeys::keys_go(Shard& shard, const std::function<bool(int db, SlotId slot)>& goes) {
+void WatchedKeys::keys_go(Shard& shard, const Effect& effect) {
   Keyspace& keyspace = shard.keyspace();
   for (auto& [key, watchers] : registry_) {
     const KeyRef ref = keyspace.key(key.bytes);
-    if (!goes(key.db, ref.slot) || shards_.of_key(key.db, ref) != &shard) continue;
-    replaced(watchers, keyspace.find(keyspace.physical(key.db), ref), nullptr, shard.now_ms());
+    const DbId db = keyspace.physical(key.db);
+    const std::optional<SlotRange> slots = emptied_slots(effect, db);
+    if (!slots || !slots->has(ref.slot) || shards_.of_key(key.db, ref) != &shard) continue;
+    replaced(watchers, keyspace.find(db, ref), nullptr, shard.now_ms());
   }
   spoil_marked(shard);
 }

@@ -11,7 +11,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <list>
 #include <utility>
 #include <vector>
@@ -55,7 +54,7 @@ class WatchedKeys final : public ChangeListener {
 
  private:
   void key_changes(Shard& shard, const Effect& effect);
-  void keys_go(Shard& shard, const std::function<bool(int db, SlotId slot)>& goes);
+  void keys_go(Shard& shard, const Effect& effect);
   void databases_mapped(Shard& shard, const Effect& effect);
   bool has_lapsed(const Watch& watch, int db, const KeyRef& key, int64_t now_ms) const;
   void replaced(Watchers& watchers, const Object* old, const Object* now, int64_t now_ms);
