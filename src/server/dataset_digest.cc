@@ -46,48 +46,41 @@ void add_stream(Sha1& digest, const Stream& stream) {
   }
 }
 
-void add_zset(Sha1& digest, const Collection& value) {
-  for (Zset::Cursor i = Zset(value).at(0); i.valid(); i.next()) {
-    const ZsetItem item = i.item();
-    Sha1 member{};
-    add_ordered(member, item.member);
-    add_ordered(member, fmt::format("{:.17g}", item.score));
-    add_unordered(digest, bytes_of(member));
-  }
-}
-
-void add_hash(Sha1& digest, const Collection& hash) {
-  HashCursor cursor(hash);
-  while (cursor.next()) {
-    Sha1 field{};
-    add_ordered(field, cursor.field());
-    add_ordered(field, cursor.value());
-    add_unordered(digest, bytes_of(field));
-  }
-}
-
-void add_set(Sha1& digest, const Collection& set) {
-  SetCursor cursor(set);
-  while (cursor.next()) add_unordered(digest, cursor.member());
-}
-
-void add_list(Sha1& digest, const Collection& list) {
-  IntScratch scratch;
-  for (ListCursor at(list, 0, true); at.valid(); at.step()) {
-    add_ordered(digest, element_text(at.get(), scratch));
-  }
+// A field with its value, or a member with its score.
+void add_pair(Sha1& digest, std::string_view name, std::string_view value) {
+  Sha1 pair{};
+  add_ordered(pair, name);
+  add_ordered(pair, value);
+  add_unordered(digest, bytes_of(pair));
 }
 
 void add_collection(Sha1& digest, ObjectType type, const Collection& value) {
-  if (type == ObjectType::kStream) add_stream(digest, *static_cast<Stream*>(value.data));
-  if (type == ObjectType::kZset) add_zset(digest, value);
-  if (type == ObjectType::kHash) add_hash(digest, value);
-  if (type == ObjectType::kSet) add_set(digest, value);
-  if (type == ObjectType::kList) add_list(digest, value);
-  if (type < ObjectType::kDocument) return;
-  std::string encoded;
-  collection_type(type).encode(value, &encoded);
-  add_ordered(digest, encoded);
+  switch (type) {
+    case ObjectType::kList: {
+      IntScratch scratch;
+      for (ListCursor at(value, 0, true); at.valid(); at.step()) {
+        add_ordered(digest, element_text(at.get(), scratch));
+      }
+      return;
+    }
+    case ObjectType::kSet:
+      for (SetCursor at(value); at.next();) add_unordered(digest, at.member());
+      return;
+    case ObjectType::kZset:
+      for (Zset::Cursor at = Zset(value).at(0); at.valid(); at.next()) {
+        add_pair(digest, at.member(), fmt::format("{:.17g}", at.score()));
+      }
+      return;
+    case ObjectType::kHash:
+      for (HashCursor at(value); at.next();) add_pair(digest, at.field(), at.value());
+      return;
+    case ObjectType::kStream:
+      return add_stream(digest, *static_cast<Stream*>(value.data));
+    default:  // Redis has the other types in modules.
+      std::string encoded;
+      collection_type(type).encode(value, &encoded);
+      add_ordered(digest, encoded);
+  }
 }
 
 // `encoded`: as CollectionType::encode() gives it.
