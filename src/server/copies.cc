@@ -34,7 +34,7 @@ std::string_view link_of(const RedisSource& source) {
 std::vector<Copy> connected_copies(Server& server) {
   std::vector<Copy> copies;
   const Shard* shard = server.shards().first();
-  if (shard == nullptr || shard->replica() == nullptr) return copies;
+  if (shard == nullptr) return copies;
   const int64_t now_ns = server.clock().boot_ns();
   for (const PeerStatus& peer : shard->replica()->core().peer_status()) {
     if (!is_linked(server, peer.member)) continue;
@@ -58,7 +58,7 @@ std::vector<Copy> connected_copies(Server& server) {
 
 std::string group_members(Server& server) {
   const Shard* shard = server.shards().only();
-  if (shard == nullptr || shard->replica() == nullptr) return {};
+  if (shard == nullptr) return {};
   std::string members;
   for (const Member& member : shard->replica()->core().membership().voters) {
     const std::string address = server.hooks().client_address(member.node);
@@ -74,9 +74,8 @@ std::optional<Master> master_of(Server& server) {
     return Master{at.host, at.port, link_of(source), at.offset};
   }
   const Shard* shard = server.shards().first();
-  const Replica* replica = shard == nullptr ? nullptr : shard->replica();
-  if (replica == nullptr || replica->core().serving()) return std::nullopt;
-  const ReplicaCore& core = replica->core();
+  if (shard == nullptr || shard->replica()->core().serving()) return std::nullopt;
+  const ReplicaCore& core = shard->replica()->core();
   const Address at = client_address(server, core.leader().node);
   const bool up = core.role() == Role::kBackup && is_linked(server, core.leader());
   return Master{at.host, at.port, up ? "connected" : "connect", shard->commit_seq()};

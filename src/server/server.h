@@ -135,7 +135,6 @@ class Server {
 
   // --- following a Redis (in following.cc) ---
   RedisSource& source() { return *source_; }
-  const RedisSource& source() const { return *source_; }
   bool follows() const;
   // Those that follow this one.
   Followers& followers() { return *followers_; }

@@ -197,8 +197,7 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   t.gauge("active_defrag_running", "redis_active_defrag_running",
           s.server != nullptr && s.server->compaction().running() ? 1 : 0,
           "1 while a pass of compaction runs.");
-  t.gauge("active_defrag_longest_us", "",
-          s.server == nullptr ? 0 : s.server->stats().longest_compaction_us,
+  t.gauge("active_defrag_longest_us", "", s.stats.longest_compaction_us,
           "The longest that compaction has kept clients waiting at a time.");
   t.gauge("lazyfree_pending_objects", "redis_lazyfree_pending_objects",
           s.shards.sum([](Shard& shard) { return shard.keyspace().garbage().count(); }),
@@ -391,13 +390,12 @@ void copy_count_figure(size_t count, MetricSheet& t) {
 }
 
 void repair_figures(const Shard* shard, MetricSheet& t) {
-  const Replica* replica = shard == nullptr ? nullptr : shard->replica();
-  const bool known = replica != nullptr;
+  const bool known = shard != nullptr;
   if (!t.shows(known)) return;
   const RepairStats stats = known ? shard->repairs()->stats() : RepairStats();
-  t.gauge("log_trusted", "holdfast_log_trusted", known && replica->core().trusted(),
+  t.gauge("log_trusted", "holdfast_log_trusted", known && shard->replica()->core().trusted(),
           "0 if the log has lost its end and has not caught up yet.");
-  t.gauge("state_whole", "holdfast_state_whole", known && replica->core().whole(),
+  t.gauge("state_whole", "holdfast_state_whole", known && shard->replica()->core().whole(),
           "0 if data that other members have is missing here.");
   t.gauge("repairs_waiting", "holdfast_repairs_waiting", known ? shard->repairs()->waiting() : 0,
           "Damaged records that other members were asked for.");
