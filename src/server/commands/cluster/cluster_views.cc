@@ -134,22 +134,20 @@ void view_watch(CommandContext& c) {
 }
 
 // VIEW CAS shard expected-epoch primary-node
-void view_cas(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void view_cas(CommandContext& c, ClusterAdmin& admin) {
   ShardId shard = 0;
   NodeId node = 0;
   uint64_t expected = 0;
-  if (admin == nullptr || !id_argument(c, 2, &shard)) return;
+  if (!id_argument(c, 2, &shard)) return;
   if (!c.number_from(3, 0, errors::kNotPositive, &expected) || !id_argument(c, 4, &node)) return;
-  reply_decided(c, admin->compare_and_set(shard, expected, node));
+  reply_decided(c, admin.compare_and_set(shard, expected, node));
 }
 
 // VIEW RECOVER [gone-node ...]
-void view_recover(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void view_recover(CommandContext& c, ClusterAdmin& admin) {
   std::vector<NodeId> gone;
-  if (admin == nullptr || !id_arguments(c, 2, &gone)) return;
-  reply_decided(c, admin->recover(gone));
+  if (!id_arguments(c, 2, &gone)) return;
+  reply_decided(c, admin.recover(gone));
 }
 
 // --- NODE ---
@@ -179,17 +177,16 @@ void node_list(CommandContext& c) {
 }
 
 // What the node itself reported of its replicas.
-void node_info(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void node_info(CommandContext& c, ClusterAdmin& admin) {
   NodeId id = 0;
-  if (admin == nullptr || !id_argument(c, 2, &id)) return;
-  const NodeRecord* node = admin->map().node(id);
+  if (!id_argument(c, 2, &id)) return;
+  const NodeRecord* node = admin.map().node(id);
   if (node == nullptr) return c.fail("ERR no such node");
-  const NodeReport* report = admin->report(id);
+  const NodeReport* report = admin.report(id);
   const Facts facts{c.reply};
   c.reply.map(3);
   c.reply.bulk("node");
-  reply_node(c, admin->map(), *node);
+  reply_node(c, admin.map(), *node);
   facts.number("revision", report == nullptr ? 0 : report->revision);
   c.reply.bulk("replicas");
   c.reply.array(report == nullptr ? 0 : report->replicas.size());
@@ -207,30 +204,27 @@ void node_info(CommandContext& c) {
   }
 }
 
-void node_can_stop(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void node_can_stop(CommandContext& c, ClusterAdmin& admin) {
   NodeId id = 0;
-  if (admin == nullptr || !id_argument(c, 2, &id)) return;
-  const Status can = admin->can_stop(id);
+  if (!id_argument(c, 2, &id)) return;
+  const Status can = admin.can_stop(id);
   const Facts facts{c.reply};
   c.reply.map(2);
   facts.text("can_stop", can.ok() ? "yes" : "no");
   facts.text("reason", can.message());
 }
 
-void node_drain(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void node_drain(CommandContext& c, ClusterAdmin& admin) {
   NodeId id = 0;
   bool off = false;
-  if (admin == nullptr || !id_argument(c, 2, &id) || !off_argument(c, 3, &off)) return;
-  reply_decided(c, admin->drain(id, !off));
+  if (!id_argument(c, 2, &id) || !off_argument(c, 3, &off)) return;
+  reply_decided(c, admin.drain(id, !off));
 }
 
-void node_forget(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void node_forget(CommandContext& c, ClusterAdmin& admin) {
   NodeId id = 0;
-  if (admin == nullptr || !id_argument(c, 2, &id)) return;
-  reply_decided(c, admin->forget(id));
+  if (!id_argument(c, 2, &id)) return;
+  reply_decided(c, admin.forget(id));
 }
 
 // --- EPOCH ---
@@ -258,7 +252,7 @@ void epoch(CommandContext& c) {
 constexpr CommandSpec kView[] = {
     operator_row("list", 2, kOperatorLook, view_list, "Returns the views of all shards."),
     operator_row("get", 3, kOperatorLook, view_get, "Returns the view of a shard.", "shard"),
-    operator_row("cas", 5, kOperatorChange, view_cas,
+    operator_row("cas", 5, kOperatorChange, at_leader<view_cas>,
                  "Makes a new view of a shard if its epoch is still the expected one.",
                  "shard expected-epoch primary-node"),
     operator_row("history", -2, kOperatorLook, view_history,
@@ -266,7 +260,7 @@ constexpr CommandSpec kView[] = {
     operator_row("watch", -2, kOperatorChange | kBlocking, view_watch,
                  "Returns the views of all shards when they are newer than a revision.",
                  "[revision [timeout-ms]]"),
-    operator_row("recover", -2, kOperatorChange, view_recover,
+    operator_row("recover", -2, kOperatorChange, at_leader<view_recover>,
                  "Rebuilds the map from what the storage nodes know, after the coordinators have "
                  "lost their data.",
                  "[gone-node [gone-node ...]]"),
@@ -275,19 +269,20 @@ constexpr CommandSpec kView[] = {
 
 constexpr CommandSpec kNode[] = {
     operator_row("list", 2, kOperatorLook, node_list, "Returns the storage nodes."),
-    operator_row("info", 3, kOperatorLook, node_info, "Returns what a node reported last.", "node"),
-    operator_row("can-stop", 3, kOperatorLook, node_can_stop,
+    operator_row("info", 3, kOperatorLook, at_leader<node_info>,
+                 "Returns what a node reported last.", "node"),
+    operator_row("can-stop", 3, kOperatorLook, at_leader<node_can_stop>,
                  "Returns whether every shard keeps enough copies without a node, or why not.",
                  "node"),
     operator_row(
-        "drain", -3, kOperatorChange, node_drain,
+        "drain", -3, kOperatorChange, at_leader<node_drain>,
         "Moves a node's primaries to other nodes, and gives it no new ones. OFF ends that.",
         "node [OFF]"),
-    operator_row("leave", -3, kOperatorChange, node_leave,
+    operator_row("leave", -3, kOperatorChange, at_leader<node_leave>,
                  "Moves a node's copies to other nodes, so that it can be stopped for good. With "
                  "OFF it stays.",
                  "node [OFF]"),
-    operator_row("forget", 3, kOperatorChange, node_forget,
+    operator_row("forget", 3, kOperatorChange, at_leader<node_forget>,
                  "Takes a node that is gone for good out of the map.", "node"),
     operator_help(),
 };

@@ -14,23 +14,20 @@ namespace holdfast {
 namespace {
 
 // COORDINATOR ADD 4=10.0.0.4:7501/7401
-void coordinator_add(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
+void coordinator_add(CommandContext& c, ClusterAdmin& admin) {
   AddCoordinator order;
   if (!GroupMember::parse(c.args[2], &order.coordinator)) {
     return c.fail("ERR " + quoted(c.args[2], 64) +
                   " names no coordinator; allowed: NODE=HOST:PORT/RESP-PORT, as in "
                   "4=10.0.0.4:7501/7401");
   }
-  reply_decided(c, admin->carry_out(order).status());
+  reply_decided(c, admin.carry_out(order).status());
 }
 
-void remove(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void remove(CommandContext& c, ClusterAdmin& admin) {
   RemoveCoordinator order;
-  if (admin == nullptr || !id_argument(c, 2, &order.node)) return;
-  reply_decided(c, admin->carry_out(order).status());
+  if (!id_argument(c, 2, &order.node)) return;
+  reply_decided(c, admin.carry_out(order).status());
 }
 
 void coordinator_list(CommandContext& c) {
@@ -52,10 +49,10 @@ void coordinator_list(CommandContext& c) {
 }
 
 constexpr CommandSpec kCoordinator[] = {
-    operator_row("add", 3, kOperatorChange, coordinator_add,
+    operator_row("add", 3, kOperatorChange, at_leader<coordinator_add>,
                  "Adds a coordinator. Start it with an empty data.dir.",
                  "node=host:port/resp-port"),
-    operator_row("remove", 3, kOperatorChange, remove,
+    operator_row("remove", 3, kOperatorChange, at_leader<remove>,
                  "Removes a coordinator, so that it can be stopped for good.", "node"),
     operator_row("list", 2, kOperatorLook, coordinator_list, "Returns all coordinators."),
     operator_help(),

@@ -15,6 +15,13 @@ namespace holdfast {
 const ClusterMap* known_map(CommandContext& c);
 // Null, and the error is replied: this is no coordinator, or not the one that leads.
 ClusterAdmin* leading_admin(CommandContext& c);
+
+// The handler for a function that only the leading coordinator runs.
+template <void (*kRun)(CommandContext&, ClusterAdmin&)>
+void at_leader(CommandContext& c) {
+  if (ClusterAdmin* admin = leading_admin(c)) kRun(c, *admin);
+}
+
 // A node's or shard's number. False, and the error is replied: it is none.
 bool id_argument(CommandContext& c, size_t i, uint32_t* id);
 // All arguments from `first` on; likewise.

@@ -294,41 +294,41 @@ constexpr CommandSpec kShardRows[] = {
     operator_row("removemember", -3, kOperatorChange, remove_member,
                  "Removes a member from the group. Name the store if the node has two.",
                  "node [store]"),
-    operator_row("join", -2, kOperatorChange, shard_join,
+    operator_row("join", -2, kOperatorChange, at_leader<shard_join>,
                  "Makes a shard without slots, on these nodes or on those with the fewest copies, "
                  "and returns its number.",
                  "[node [node ...]]"),
-    operator_row("leave", -3, kOperatorChange, shard_leave,
+    operator_row("leave", -3, kOperatorChange, at_leader<shard_leave>,
                  "Gives a shard's slots to the others, and ends it; with OFF it stays. LOST ends a "
                  "shard whose copies on these nodes will never run again: its other copies are set "
                  "aside, and the reply is how many slots begin empty.",
                  "shard [OFF | LOST node [node ...]]"),
-    operator_row("rescue", -5, kOperatorChange, shard_rescue,
+    operator_row("rescue", -5, kOperatorChange, at_leader<shard_rescue>,
                  "Lets a shard that has lost most of its copies go on from the rest. Writes that "
                  "only these nodes had are lost.",
                  "shard LOST node [node ...]"),
-    operator_row("move", -4, kOperatorChange, shard_move,
+    operator_row("move", -4, kOperatorChange, at_leader<shard_move>,
                  "Moves slots, given as 100, 0-99 or 0..99, or a database, given as db1, to a "
                  "shard, and returns the number of that goal.",
                  "shard slots [slots ...]"),
     operator_row(
-        "split", 3, kOperatorChange, shard_split,
+        "split", 3, kOperatorChange, at_leader<shard_split>,
         "Moves half of a shard's slots to a new one on the same nodes, and returns its number.",
         "shard"),
-    operator_row("merge", 4, kOperatorChange, shard_merge,
+    operator_row("merge", 4, kOperatorChange, at_leader<shard_merge>,
                  "Moves all slots of a shard to another one, and ends it.", "shard into"),
-    operator_row("moves", 2, kOperatorLook, shard_moves,
+    operator_row("moves", 2, kOperatorLook, at_leader<shard_moves>,
                  "Returns goals and moves: which slots, how far, and what they wait for."),
-    operator_row("cancel", 3, kOperatorChange, shard_cancel,
+    operator_row("cancel", 3, kOperatorChange, at_leader<shard_cancel>,
                  "Gives a goal up. What has moved stays where it is.", "goal"),
     operator_row(
-        "balance", -2, kOperatorChange, shard_balance,
+        "balance", -2, kOperatorChange, at_leader<shard_balance>,
         "Keeps data, load, copies and primaries even. PLAN returns what would move, and STATUS "
         "what each shard has.",
         "[ON | OFF | PLAN | STATUS]"),
-    operator_row("copies", -3, kOperatorChange, shard_copies,
+    operator_row("copies", -3, kOperatorChange, at_leader<shard_copies>,
                  "Sets how many copies a shard has, or each.", "copies [shard]"),
-    operator_row("transactions", -2, kOperatorChange, shard_transactions,
+    operator_row("transactions", -2, kOperatorChange, at_leader<shard_transactions>,
                  "Lets commands, transactions and scripts use keys of several shards, or returns "
                  "whether they may. Nodes cannot go back to an older version afterwards.",
                  "[ON]"),

@@ -14,10 +14,9 @@
 namespace holdfast {
 namespace {
 
-// Replies OK, or with `numbered` what was made.
-void carry_out(CommandContext& c, ClusterAdmin& admin, const ShardOrder& order, bool numbered) {
-  const Result<uint64_t> answer = admin.carry_out(order);
-  if (!answer.ok() || !numbered) return reply_decided(c, answer.status());
+// Replies the number that an order was answered with, when that is committed, or why there is none.
+void reply_numbered(CommandContext& c, const Result<uint64_t>& answer) {
+  if (!answer.ok()) return reply_decided(c, answer.status());
   c.observe(c.shard().last_seq());
   c.reply.integer(static_cast<int64_t>(answer.value()));
 }
@@ -60,35 +59,32 @@ void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
 }  // namespace
 
 // SHARD JOIN [node ...]
-void shard_join(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_join(CommandContext& c, ClusterAdmin& admin) {
   JoinShard join;
-  if (admin == nullptr || !id_arguments(c, 2, &join.nodes)) return;
-  carry_out(c, *admin, join, true);
+  if (!id_arguments(c, 2, &join.nodes)) return;
+  reply_numbered(c, admin.carry_out(join));
 }
 
 // SHARD LEAVE shard [OFF | LOST node ...]
-void shard_leave(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_leave(CommandContext& c, ClusterAdmin& admin) {
   LeaveShard leave;
-  if (admin == nullptr || !id_argument(c, 2, &leave.shard)) return;
+  if (!id_argument(c, 2, &leave.shard)) return;
   if (c.argc() > 3 && c.is(3, "lost")) {
     LoseShard lose{leave.shard, {}};
     if (!id_arguments(c, 4, &lose.nodes)) return;
-    return carry_out(c, *admin, lose, true);
+    return reply_numbered(c, admin.carry_out(lose));
   }
   if (!off_argument(c, 3, &leave.off)) return;
-  carry_out(c, *admin, leave, false);
+  reply_decided(c, admin.carry_out(leave).status());
 }
 
 // SHARD RESCUE shard LOST node ...
-void shard_rescue(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_rescue(CommandContext& c, ClusterAdmin& admin) {
   RescueShard rescue;
-  if (admin == nullptr || !id_argument(c, 2, &rescue.shard)) return;
+  if (!id_argument(c, 2, &rescue.shard)) return;
   if (!c.is(3, "lost")) return c.fail();
   if (!id_arguments(c, 4, &rescue.nodes)) return;
-  const Result<uint64_t> left = admin->carry_out(rescue);
+  const Result<uint64_t> left = admin.carry_out(rescue);
   if (!left.ok()) return reply_decided(c, left.status());
   c.observe(c.shard().last_seq());
   c.reply.bulk("Shard " + std::to_string(rescue.shard) + " goes on from " +
@@ -98,10 +94,9 @@ void shard_rescue(CommandContext& c) {
 }
 
 // SHARD MOVE to slots [slots ...]
-void shard_move(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_move(CommandContext& c, ClusterAdmin& admin) {
   MoveSlots move;
-  if (admin == nullptr || !id_argument(c, 2, &move.to)) return;
+  if (!id_argument(c, 2, &move.to)) return;
   for (size_t i = 3; i < c.argc(); ++i) {
     std::optional<SlotRange> slots = parse_slots(c.args[i]);
     if (const std::string word = lower_case(c.args[i]); word.starts_with("db")) {
@@ -115,39 +110,32 @@ void shard_move(CommandContext& c) {
     }
     move.slots.push_back(*slots);
   }
-  carry_out(c, *admin, move, true);
+  reply_numbered(c, admin.carry_out(move));
 }
 
 // SHARD SPLIT shard
-void shard_split(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_split(CommandContext& c, ClusterAdmin& admin) {
   SplitShard split;
-  if (admin == nullptr || !id_argument(c, 2, &split.shard)) return;
-  carry_out(c, *admin, split, true);
+  if (!id_argument(c, 2, &split.shard)) return;
+  reply_numbered(c, admin.carry_out(split));
 }
 
 // SHARD MERGE shard into
-void shard_merge(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_merge(CommandContext& c, ClusterAdmin& admin) {
   MergeShard merge;
-  if (admin == nullptr || !id_argument(c, 2, &merge.shard) || !id_argument(c, 3, &merge.into)) {
-    return;
-  }
-  carry_out(c, *admin, merge, true);
+  if (!id_argument(c, 2, &merge.shard) || !id_argument(c, 3, &merge.into)) return;
+  reply_numbered(c, admin.carry_out(merge));
 }
 
 // SHARD CANCEL goal
-void shard_cancel(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_cancel(CommandContext& c, ClusterAdmin& admin) {
   CancelGoal cancel;
-  if (admin == nullptr || !c.number_from(2, 1, errors::kNotPositive, &cancel.goal)) return;
-  carry_out(c, *admin, cancel, false);
+  if (!c.number_from(2, 1, errors::kNotPositive, &cancel.goal)) return;
+  reply_decided(c, admin.carry_out(cancel).status());
 }
 
-void shard_moves(CommandContext& c) {
-  const ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
-  const std::vector<SlotWork> all = admin->slot_work();
+void shard_moves(CommandContext& c, ClusterAdmin& admin) {
+  const std::vector<SlotWork> all = admin.slot_work();
   c.reply.array(all.size());
   for (const SlotWork& work : all) {
     CountedFacts facts(c.reply);
@@ -163,47 +151,43 @@ void shard_moves(CommandContext& c) {
 }
 
 // SHARD BALANCE [ON|OFF|PLAN|STATUS]
-void shard_balance(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
-  if (c.argc() == 2) return c.reply.bulk(admin->map().balances ? "on" : "off");
+void shard_balance(CommandContext& c, ClusterAdmin& admin) {
+  if (c.argc() == 2) return c.reply.bulk(admin.map().balances ? "on" : "off");
   if (c.argc() > 3) return c.fail();
   if (c.is(2, "on") || c.is(2, "off")) {
-    return carry_out(c, *admin, BalanceSlots{c.is(2, "on")}, false);
+    return reply_decided(c, admin.carry_out(BalanceSlots{c.is(2, "on")}).status());
   }
-  if (c.is(2, "plan")) return reply_balance_plan(c.reply, admin->balance_plan());
-  if (c.is(2, "status")) return reply_balance_status(c.reply, admin->balance_status());
+  if (c.is(2, "plan")) return reply_balance_plan(c.reply, admin.balance_plan());
+  if (c.is(2, "status")) return reply_balance_status(c.reply, admin.balance_status());
   c.fail("ERR SHARD BALANCE takes ON, OFF, PLAN or STATUS");
 }
 
 // SHARD TRANSACTIONS [ON]
-void shard_transactions(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
-  if (admin == nullptr) return;
-  if (c.argc() == 2) return c.reply.bulk(admin->map().transactions ? "on" : "off");
-  if (c.argc() == 3 && c.is(2, "on")) return carry_out(c, *admin, AllowTransactions{}, false);
+void shard_transactions(CommandContext& c, ClusterAdmin& admin) {
+  if (c.argc() == 2) return c.reply.bulk(admin.map().transactions ? "on" : "off");
+  if (c.argc() == 3 && c.is(2, "on")) {
+    return reply_decided(c, admin.carry_out(AllowTransactions{}).status());
+  }
   c.fail("ERR SHARD TRANSACTIONS takes ON or nothing: they cannot be switched off again");
 }
 
 // SHARD COPIES copies [shard]
-void shard_copies(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void shard_copies(CommandContext& c, ClusterAdmin& admin) {
   int64_t copies = 0;
   SetCopies order;
-  if (admin == nullptr || !c.integer_between(2, 1, SetCopies::kMost, &copies)) return;
+  if (!c.integer_between(2, 1, SetCopies::kMost, &copies)) return;
   if (c.argc() > 4) return c.fail();
   if (c.argc() == 4 && !id_argument(c, 3, &order.shard)) return;
   order.copies = static_cast<uint32_t>(copies);
-  carry_out(c, *admin, order, false);
+  reply_decided(c, admin.carry_out(order).status());
 }
 
 // NODE LEAVE node [OFF]
-void node_leave(CommandContext& c) {
-  ClusterAdmin* admin = leading_admin(c);
+void node_leave(CommandContext& c, ClusterAdmin& admin) {
   LeaveNode leave;
-  if (admin == nullptr || !id_argument(c, 2, &leave.node)) return;
+  if (!id_argument(c, 2, &leave.node)) return;
   if (!off_argument(c, 3, &leave.off)) return;
-  carry_out(c, *admin, leave, false);
+  reply_decided(c, admin.carry_out(leave).status());
 }
 
 }  // namespace holdfast
