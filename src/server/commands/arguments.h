@@ -33,6 +33,12 @@ bool integer_within(Call& c, size_t i, int64_t least, int64_t most, std::string_
   return (number >= least && number <= most) || refuse(c, error);
 }
 
+// [SYNC | ASYNC], as the last argument of a command that flushes. The mode is of no consequence.
+inline bool flush_mode_argument(Call& c, size_t i, std::string_view error = errors::kSyntax) {
+  const bool has_mode = c.is(i, "SYNC") || c.is(i, "ASYNC");
+  return c.argc() == (has_mode ? i + 1 : i) || refuse(c, error);
+}
+
 // One of several words, each given with what it means.
 template <typename T>
 bool choice_argument(

@@ -202,13 +202,6 @@ void swapdb_command(CommandContext& c) {
   c.reply.ok();
 }
 
-// The mode is of no consequence: tables are handed away at once and freed bit by bit either way.
-bool check_flush_mode(CommandContext& c) {
-  if (c.argc() == 1) return true;
-  if (c.argc() == 2 && (c.is(1, "async") || c.is(1, "sync"))) return true;
-  return refuse(c);
-}
-
 // The streams of feeds stay, with what was not read yet, so each has to fit into one entry.
 bool feeds_fit(CommandContext& c) {
   if (c.from_source()) return true;
@@ -238,6 +231,7 @@ void drop_indexes(CommandContext& c, Shard& shard) {
   }
 }
 
+// Whether SYNC or ASYNC was asked for, tables are handed away at once and freed bit by bit.
 void database_flush(CommandContext& c, const Within& within, DbId db) {
   c.observe_database(db);  // "it is empty now" must hold even if it was empty before
   const bool followed = !c.server.followers().empty();
@@ -257,7 +251,7 @@ void database_flush(CommandContext& c, const Within& within, DbId db) {
 }
 
 void flushdb_command(CommandContext& c) {
-  if (!check_flush_mode(c) || !feeds_fit(c)) return;
+  if (!flush_mode_argument(c, 1) || !feeds_fit(c)) return;
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   database_flush(c, *within, c.db());
@@ -266,7 +260,7 @@ void flushdb_command(CommandContext& c) {
 }
 
 void flushall_command(CommandContext& c) {
-  if (!check_flush_mode(c) || !feeds_fit(c)) return;
+  if (!flush_mode_argument(c, 1) || !feeds_fit(c)) return;
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   // A database with a feed's stream is flushed fastest when the others are empty, so it comes last.

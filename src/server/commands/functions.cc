@@ -10,6 +10,7 @@
 #include "resp/facts.h"
 #include "resp/help.h"
 #include "script/functions.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/commands/scripting.h"
 #include "server/commands/within.h"
@@ -31,20 +32,18 @@ Functions& functions_of(CommandContext& c, Shard& shard) {
 }
 Functions& functions_of(CommandContext& c) { return functions_of(c, c.shard()); }
 
-void call(CommandContext& c, bool read_only) {
+void fcall(CommandContext& c) {
   c.show_to_monitors();
   Functions& functions = functions_of(c);
   const Function* function = functions.find_to_call(c.args[1], c.reply);
   if (function == nullptr) return;
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
+  const bool read_only = c.command.has(kReadonly);
   if (!ScriptRun::admit(c, function->flags, read_only)) return;
   ScriptRun run(c, function->flags, read_only, false, function->name);
   functions.run(*function, {run, keys, args, c.reply});
 }
-
-void fcall(CommandContext& c) { call(c, false); }
-void fcall_ro(CommandContext& c) { call(c, true); }
 
 // --- changes ---
 
@@ -87,8 +86,8 @@ void erase_libraries(Shard& shard) {
   CommandContext::emit_on(shard, Effect::erase_library({}));
 }
 
-bool compile_new(Functions& functions, std::string_view code, bool replace, Compiled* compiled,
-                 std::string* error) {
+bool compile_new(std::string_view code, bool replace, Compiled* compiled, std::string* error) {
+  Functions& functions = *compiled->functions;
   std::string name;
   std::string_view body;
   if (!read_library_header(code, &name, &body, error)) return false;
@@ -120,7 +119,7 @@ void function_load(CommandContext& c) {
   if (!within) return;
   for (Shard* shard : within->shards) {
     all.push_back({shard, &functions_of(c, *shard)});
-    if (compile_new(*all.back().functions, code, replace, &all.back(), &error)) continue;
+    if (compile_new(code, replace, &all.back(), &error)) continue;
     for (Compiled& compiled : all) compiled.drop();
     return c.fail(error);
   }
@@ -146,8 +145,7 @@ void delete_library(CommandContext& c) {
 }
 
 void function_flush(CommandContext& c) {
-  const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
-  if (!known) return c.fail("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+  if (!flush_mode_argument(c, 2, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option")) return;
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   for (Shard* shard : within->shards) {
@@ -352,7 +350,6 @@ void function_help(Call& c) {
        "      in case of functions name collision with another library)."});
 }
 
-constexpr uint32_t kCallFlags = kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys;
 constexpr uint32_t kFunctionChange = kWrite | kNoScript;
 
 constexpr CommandSpec kFunction[] = {
@@ -383,12 +380,10 @@ constexpr CommandSpec kFunction[] = {
 };
 
 constexpr CommandSpec kFunctionCommands[] = {
-    kScriptingRows.row("fcall", -3, kCallFlags | kMayReplicate,
-                       {KeySpec::counted(kKeyRW | kKeyAccess | kKeyUpdate, 2)}, fcall, "7.0.0",
+    kScriptingRows.row("fcall", -3, kRunsScript | kMayReplicate, {kAnyUse}, fcall, "7.0.0",
                        "Depends on the function that is executed.", "Invokes a function.",
                        "function numkeys [key [key ...]] [arg [arg ...]]"),
-    kScriptingRows.row("fcall_ro", -3, kCallFlags | kReadonly,
-                       {KeySpec::counted(kKeyRO | kKeyAccess, 2)}, fcall_ro, "7.0.0",
+    kScriptingRows.row("fcall_ro", -3, kRunsScript | kReadonly, {kReadUse}, fcall, "7.0.0",
                        "Depends on the function that is executed.", "Invokes a read-only function.",
                        "function numkeys [key [key ...]] [arg [arg ...]]"),
     kScriptingRows.container("function", kFunction, "7.0.0", "A container for function commands."),

@@ -44,14 +44,15 @@ namespace {
 
 constexpr std::string_view kUnknownScript = "NOSCRIPT No matching script. Please use EVAL.";
 
-void run_script(CommandContext& c, const Script& script, bool read_only,
-                std::span<const std::string_view> keys, std::span<const std::string_view> args) {
+void run_script(CommandContext& c, const Script& script, std::span<const std::string_view> keys,
+                std::span<const std::string_view> args) {
+  const bool read_only = c.command.has(kReadonly);
   if (!ScriptRun::admit(c, script.flags, read_only)) return;
   ScriptRun run(c, script.flags, read_only, true, script.sha);
   c.server.scripting().scripts().run(script, {run, keys, args, c.reply});
 }
 
-void eval_text(CommandContext& c, bool read_only) {
+void eval(CommandContext& c) {
   c.show_to_monitors();  // before the commands that it runs
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args)) return;
@@ -60,23 +61,18 @@ void eval_text(CommandContext& c, bool read_only) {
   if (script == nullptr) return c.fail(error);
   // An old Redis sends its replicas a script's text once, and from then on only its hash.
   if (c.from_source()) c.server.scripting().scripts().pin(*script);
-  run_script(c, *script, read_only, keys, args);
+  run_script(c, *script, keys, args);
 }
 
-void eval_known(CommandContext& c, bool read_only) {
+void evalsha(CommandContext& c) {
   c.show_to_monitors();
   if (c.args[1].size() != 40) return c.fail(kUnknownScript);
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args)) return;
   const Script* script = c.server.scripting().scripts().find(c.args[1]);
   if (script == nullptr) return c.fail(kUnknownScript);
-  run_script(c, *script, read_only, keys, args);
+  run_script(c, *script, keys, args);
 }
-
-void eval(CommandContext& c) { eval_text(c, false); }
-void eval_ro(CommandContext& c) { eval_text(c, true); }
-void evalsha(CommandContext& c) { eval_known(c, false); }
-void evalsha_ro(CommandContext& c) { eval_known(c, true); }
 
 }  // namespace
 
@@ -127,8 +123,7 @@ void show(CommandContext& c) {
 }
 
 void script_flush(CommandContext& c) {
-  const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
-  if (!known) return c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  if (!flush_mode_argument(c, 2, "ERR SCRIPT FLUSH only support SYNC|ASYNC option")) return;
   c.server.scripting().scripts().flush();
   c.reply.ok();
 }
@@ -159,9 +154,6 @@ void script_help(Call& c) {
               "    Return the text of a script in the scripts cache."});
 }
 
-constexpr uint32_t kEvalFlags = kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys;
-constexpr auto kAnyUse = KeySpec::counted(kKeyRW | kKeyAccess | kKeyUpdate, 2);
-constexpr auto kReadUse = KeySpec::counted(kKeyRO | kKeyAccess, 2);
 constexpr std::string_view kRunTime = "Depends on the script that is executed.";
 
 constexpr CommandSpec kScript[] = {
@@ -187,16 +179,16 @@ constexpr CommandSpec kScript[] = {
 };
 
 constexpr CommandSpec kScriptCommands[] = {
-    kScriptingRows.row("eval", -3, kEvalFlags | kMayReplicate, {kAnyUse}, eval, "2.6.0", kRunTime,
+    kScriptingRows.row("eval", -3, kRunsScript | kMayReplicate, {kAnyUse}, eval, "2.6.0", kRunTime,
                        "Executes a server-side Lua script.",
                        "script numkeys [key [key ...]] [arg [arg ...]]"),
-    kScriptingRows.row("evalsha", -3, kEvalFlags | kMayReplicate, {kAnyUse}, evalsha, "2.6.0",
+    kScriptingRows.row("evalsha", -3, kRunsScript | kMayReplicate, {kAnyUse}, evalsha, "2.6.0",
                        kRunTime, "Executes a server-side Lua script by SHA1 digest.",
                        "sha1 numkeys [key [key ...]] [arg [arg ...]]"),
-    kScriptingRows.row("eval_ro", -3, kEvalFlags | kReadonly, {kReadUse}, eval_ro, "7.0.0",
-                       kRunTime, "Executes a read-only server-side Lua script.",
+    kScriptingRows.row("eval_ro", -3, kRunsScript | kReadonly, {kReadUse}, eval, "7.0.0", kRunTime,
+                       "Executes a read-only server-side Lua script.",
                        "script numkeys [key [key ...]] [arg [arg ...]]"),
-    kScriptingRows.row("evalsha_ro", -3, kEvalFlags | kReadonly, {kReadUse}, evalsha_ro, "7.0.0",
+    kScriptingRows.row("evalsha_ro", -3, kRunsScript | kReadonly, {kReadUse}, evalsha, "7.0.0",
                        kRunTime, "Executes a read-only server-side Lua script by SHA1 digest.",
                        "sha1 numkeys [key [key ...]] [arg [arg ...]]"),
     kScriptingRows.container("script", kScript, "2.6.0",
