@@ -3,9 +3,11 @@
 // SAVE, BGSAVE and BGREWRITEAOF all mean a checkpoint: the log alone already makes every answered
 // write durable, a checkpoint makes the log shorter. LASTSAVE is when the last one ended.
 #include <algorithm>
+#include <functional>
 #include <string>
 
 #include "base/log.h"
+#include "base/text/plain_text.h"
 #include "replica/shard.h"
 #include "resp/facts.h"
 #include "resp/help.h"
@@ -29,37 +31,19 @@ void monitor(Call& c) {
 
 // --- stopping ---
 
-// SHUTDOWN's words. What is saved does not depend on them: every answered write is in the log.
-struct ShutdownWords {
-  bool save = false, no_save = false, now = false, force = false, abort = false;
-};
-
-bool parse_shutdown(CommandContext& c, ShutdownWords* words) {
-  for (size_t i = 1; i < c.argc(); ++i) {
-    if (c.is(i, "SAVE")) {
-      words->save = true;
-    } else if (c.is(i, "NOSAVE")) {
-      words->no_save = true;
-    } else if (c.is(i, "NOW")) {
-      words->now = true;
-    } else if (c.is(i, "FORCE")) {
-      words->force = true;
-    } else if (c.is(i, "ABORT")) {
-      words->abort = true;
-    } else {
-      return false;
-    }
-  }
-  const bool others = words->save || words->no_save || words->now || words->force;
-  return !(words->save && words->no_save) && !(words->abort && others);
-}
-
+// What is saved does not depend on SHUTDOWN's words: every answered write is in the log.
 void shutdown(CommandContext& c) {
-  ShutdownWords words;
-  if (!parse_shutdown(c, &words)) return c.fail();
-  if (words.abort) return c.fail("ERR No shutdown in progress.");
+  const auto given = c.args.subspan(1);
+  const auto count = [given](std::string_view word) {
+    return std::ranges::count_if(given, std::bind_front(equals_ignoring_case, word));
+  };
+  const auto saves = count("SAVE"), no_saves = count("NOSAVE"), aborts = count("ABORT");
+  const auto others = saves + no_saves + count("NOW") + count("FORCE");
+  if (aborts + others != std::ssize(given)) return c.fail();
+  if ((saves > 0 && no_saves > 0) || (aborts > 0 && others > 0)) return c.fail();
+  if (aborts > 0) return c.fail("ERR No shutdown in progress.");
   const bool in_script = c.server.scripting().running != nullptr;
-  if (in_script && !words.no_save) return c.fail(c.server.scripting().running->busy_error());
+  if (in_script && no_saves == 0) return c.fail(c.server.scripting().running->busy_error());
   // A script's turn never ends: what it wrote is in no entry yet and is gone, as after a crash.
   // What is still being loaded has not changed.
   if ((in_script || c.server.loading() != nullptr) && c.server.hooks().exit_now) {

@@ -33,6 +33,16 @@ bool integer_within(Call& c, size_t i, int64_t least, int64_t most, std::string_
   return (number >= least && number <= most) || refuse(c, error);
 }
 
+// An integer from `least` to `most`. As with Call::number_from(), `error` is also for what is none.
+template <typename Integer>
+bool number_within(Call& c, size_t i, int64_t least, int64_t most, std::string_view error,
+                   Integer* out) {
+  int64_t number;
+  if (!c.integer(i, &number, error)) return false;
+  *out = static_cast<Integer>(number);
+  return (number >= least && number <= most) || refuse(c, error);
+}
+
 // [SYNC | ASYNC], as the last argument of a command that flushes. The mode is of no consequence.
 inline bool flush_mode_argument(Call& c, size_t i, std::string_view error = errors::kSyntax) {
   const bool has_mode = c.is(i, "SYNC") || c.is(i, "ASYNC");

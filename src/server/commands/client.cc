@@ -4,6 +4,7 @@
 // turn's end only.
 #include "resp/client_choice.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/commands/tracking.h"
 #include "server/context.h"
@@ -84,9 +85,7 @@ void reply_mode(Call& c) {
 }
 
 void set_switch(Call& c, bool* what) {
-  if (!c.is(2, "ON") && !c.is(2, "OFF")) return c.fail();
-  *what = c.is(2, "ON");
-  c.reply.ok();
+  if (choice_argument(c, 2, {{"ON", true}, {"OFF", false}}, what)) c.reply.ok();
 }
 
 void no_evict(Call& c) { set_switch(c, &c.client.settings.no_evict); }

@@ -70,9 +70,8 @@ bool may_change_config(const OptionSpec& option, const Options& options) {
 bool find_change(CommandContext& c, size_t i, ConfigChange* found) {
   *found = {find_option(c.args[i]), find_redis_setting(c.args[i]), c.args[i], c.args[i + 1]};
   if (found->option == nullptr && found->setting == nullptr) {
-    c.fail("ERR Unknown option or number of arguments for CONFIG SET - '" + std::string(c.args[i]) +
-           "'");
-    return false;
+    return refuse(c, "ERR Unknown option or number of arguments for CONFIG SET - '" +
+                         std::string(c.args[i]) + "'");
   }
   std::string_view reason = redis_change_refusal(found->name);
   if (reason.empty() && found->option != nullptr) {

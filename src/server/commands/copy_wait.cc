@@ -10,6 +10,7 @@
 #include "replica/replica.h"
 #include "replica/shard.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/commands/within.h"
 #include "server/context.h"
 #include "server/copies.h"
@@ -128,11 +129,9 @@ void wait_for_replicas(CommandContext& c) {
 void wait_for_files(CommandContext& c) {
   WantedCopies wanted{.synced = true};
   int64_t timeout_ms;
-  uint64_t copies;
   if (!c.integer_between(1, 0, 1, &wanted.local)) return;
-  if (!c.number_from(2, 0, errors::kNotPositive, &copies)) return;
+  if (!number_within(c, 2, 0, INT64_MAX, errors::kNotPositive, &wanted.copies)) return;
   if (!timeout_argument(c, 3, &timeout_ms) || refused_as_replica(c)) return;
-  wanted.copies = static_cast<int64_t>(std::min<uint64_t>(copies, INT64_MAX));
   if (wanted.local > 0 && !CopyWait::is_durable(c)) {
     return c.fail("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
   }

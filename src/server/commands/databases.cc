@@ -171,18 +171,14 @@ void randomkey_command(CommandContext& c) {
 
 // --- SWAPDB, FLUSHDB, FLUSHALL ---
 
-bool index_argument(CommandContext& c, size_t i, std::string_view error, int64_t* index) {
-  return c.integer(i, index, error) && (std::in_range<int>(*index) || refuse(c, error));
-}
-
 bool is_database(int64_t index) { return index >= 0 && index < kDbCount; }
 
 void swapdb_command(CommandContext& c) {
   if (!may_span_databases(c, "SWAPDB")) return;
   int64_t first;
   int64_t second;
-  if (!index_argument(c, 1, "ERR invalid first DB index", &first)) return;
-  if (!index_argument(c, 2, "ERR invalid second DB index", &second)) return;
+  if (!number_within(c, 1, INT32_MIN, INT32_MAX, "ERR invalid first DB index", &first)) return;
+  if (!number_within(c, 2, INT32_MIN, INT32_MAX, "ERR invalid second DB index", &second)) return;
   if (!is_database(first) || !is_database(second)) return c.fail(errors::kDbIndex);
   if (!c.keyspace().catalog().feeds().empty() && !c.from_source()) {
     return c.fail("ERR SWAPDB is not possible while there are feeds: FEED DROP ends them");

@@ -214,18 +214,12 @@ void psync(CommandContext& c) {
 
 // --- FAILOVER ---
 
-struct FailoverArguments {
-  Failover::Plan plan;
-  bool aborts = false;
-};
-
 // False, and the reason is replied.
-bool parse_failover(CommandContext& c, FailoverArguments* into) {
-  Failover::Plan& plan = into->plan;
+bool parse_failover(CommandContext& c, Failover::Plan& plan, bool* aborts) {
   for (size_t i = 1; i < c.argc(); ++i) {
     const size_t more = c.argc() - 1 - i;
     if (c.is(i, "ABORT")) {
-      into->aborts = true;
+      *aborts = true;
     } else if (c.is(i, "FORCE")) {
       plan.forced = true;
     } else if (c.is(i, "TIMEOUT") && more >= 1) {
@@ -249,10 +243,11 @@ bool parse_failover(CommandContext& c, FailoverArguments* into) {
 }
 
 void follower_failover(CommandContext& c) {
-  FailoverArguments arguments;
-  if (!parse_failover(c, &arguments)) return;
+  Failover::Plan plan;
+  bool aborts = false;
+  if (!parse_failover(c, plan, &aborts)) return;
   Failover& running = c.server.failover();
-  if (arguments.aborts) {
+  if (aborts) {
     if (!running.waits()) return c.fail("ERR No failover in progress.");
     running.abort("FAILOVER ABORT");
     return c.reply.ok();
@@ -269,7 +264,6 @@ void follower_failover(CommandContext& c) {
   }
   const auto followers = c.server.followers().connected();
   if (followers.empty()) return c.fail("ERR FAILOVER requires connected replicas.");
-  Failover::Plan& plan = arguments.plan;
   for (const Followers::Connected& one : followers) {
     const uint16_t port = one.follower->terms.port;
     if (port == 0) continue;  // a tool

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "resp/facts.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/server.h"
 
@@ -17,75 +18,64 @@ ProcessUsage usage_now(CommandContext& c) {
   return usage ? usage() : ProcessUsage();
 }
 
-// The number behind the option at `i`. Replies with `error` and returns false if it is wrong.
-bool hotkeys_number(CommandContext& c, size_t i, uint64_t most, std::string_view error,
-                    uint64_t* out) {
-  if (!c.number_from(i + 1, 1, error, out)) return false;
-  if (*out > most) c.fail(error);
-  return *out <= most;
-}
-
-// Each of these reads one option, and returns the index of the next, or 0 after an error.
-size_t hotkeys_metrics(CommandContext& c, HotKeys* session) {
-  const auto refuse = [&c](std::string_view error) {
-    c.fail(error);
-    return size_t{0};
-  };
-  if (c.argc() < 4 || !c.is(2, "metrics")) return refuse("ERR METRICS parameter is required");
+// Each of these reads one option and leaves `*at` at the next; METRICS is always the first. They
+// return false, and the error is replied, if the option is wrong.
+bool hotkeys_metrics(CommandContext& c, size_t* at, HotKeys* session) {
+  if (c.argc() < 4 || !c.is(2, "metrics")) return refuse(c, "ERR METRICS parameter is required");
   uint64_t count = 0;
-  if (!hotkeys_number(c, 2, 2, "ERR METRICS count must be > 0 and <= 2", &count)) return 0;
+  if (!number_within(c, 3, 1, 2, "ERR METRICS count must be > 0 and <= 2", &count)) return false;
   if (c.argc() < 4 + count) {
-    return refuse("ERR METRICS count does not match number of metric types provided");
+    return refuse(c, "ERR METRICS count does not match number of metric types provided");
   }
   for (size_t i = 4; i < 4 + count; ++i) {
     const bool cpu = c.is(i, "cpu");
     if (!cpu && !c.is(i, "net")) {
-      return refuse("ERR METRICS no valid metrics passed. Supported: CPU|NET");
+      return refuse(c, "ERR METRICS no valid metrics passed. Supported: CPU|NET");
     }
     std::optional<TopKeys>& top = cpu ? session->by_time : session->by_bytes;
     if (top) {
-      return refuse(cpu ? "ERR METRICS CPU defined more than once!"
-                        : "ERR METRICS NET defined more than once!");
+      return refuse(c, cpu ? "ERR METRICS CPU defined more than once!"
+                           : "ERR METRICS NET defined more than once!");
     }
     top.emplace(HotKeys::kCapacity);
   }
-  return 4 + count;
+  *at = 4 + count;
+  return true;
 }
 
-size_t hotkeys_slots(CommandContext& c, size_t at, HotKeys* session) {
+bool hotkeys_slots(CommandContext& c, size_t* at, HotKeys* session) {
   if (!c.server.shards().in_cluster()) {
-    c.fail("ERR SLOTS parameter cannot be used in non-cluster mode");
-    return 0;
+    return refuse(c, "ERR SLOTS parameter cannot be used in non-cluster mode");
   }
+  const size_t first = *at + 2;
   uint64_t count = 0;
   const std::string_view mismatch = "ERR SLOTS count does not match number of slots provided";
-  if (!hotkeys_number(c, at, c.argc() - at - 2, mismatch, &count)) return 0;
+  const int64_t most = std::ssize(c.args.subspan(first));
+  if (!number_within(c, *at + 1, 1, most, mismatch, &count)) return false;
   SlotSet& slots = session->slots.emplace();
-  for (size_t i = at + 2; i < at + 2 + count; ++i) {
+  for (*at = first; *at < first + count; ++*at) {
     int64_t slot = 0;
-    if (!c.integer_between(i, 0, kSlotCount - 1, &slot)) return 0;
+    if (!c.integer_between(*at, 0, kSlotCount - 1, &slot)) return false;
     slots.set(static_cast<size_t>(slot));
   }
-  return at + 2 + count;
+  return true;
 }
 
-size_t hotkeys_option(CommandContext& c, size_t at, HotKeys* session) {
-  const auto number = [&](uint64_t most, std::string_view error, uint64_t* out) {
-    return hotkeys_number(c, at, most, error, out) ? at + 2 : 0;
+bool hotkeys_option(CommandContext& c, size_t* at, HotKeys* session) {
+  const auto number = [&](int64_t most, std::string_view error, uint64_t* out) {
+    *at += 2;
+    return number_within(c, *at - 1, 1, most, error, out);
   };
-  const bool has_value = at + 1 < c.argc();
-  if (has_value && c.is(at, "slots")) return hotkeys_slots(c, at, session);
-  if (has_value && c.is(at, "count")) {
-    return number(64, "ERR COUNT must be between 1 and 64", &session->shown);
-  }
-  if (has_value && c.is(at, "sample")) {
+  if (*at + 1 == c.argc()) return refuse(c);
+  if (c.is(*at, "slots")) return hotkeys_slots(c, at, session);
+  if (c.is(*at, "count")) return number(64, "ERR COUNT must be between 1 and 64", &session->shown);
+  if (c.is(*at, "sample")) {
     return number(INT32_MAX, "ERR SAMPLE ratio must be positive", &session->sample_ratio);
   }
-  if (has_value && c.is(at, "duration")) {
+  if (c.is(*at, "duration")) {
     return number(1'000'000, "ERR DURATION must be between 1 and 1000000", &session->seconds);
   }
-  c.fail();
-  return 0;
+  return refuse(c);
 }
 
 void hotkeys_start(CommandContext& c) {
@@ -93,9 +83,11 @@ void hotkeys_start(CommandContext& c) {
     return c.fail("ERR hotkey tracking session already in progress");
   }
   auto session = std::make_unique<HotKeys>();
-  size_t at = hotkeys_metrics(c, session.get());
-  while (at != 0 && at < c.argc()) at = hotkeys_option(c, at, session.get());
-  if (at == 0) return;
+  size_t at = 0;
+  if (!hotkeys_metrics(c, &at, session.get())) return;
+  while (at < c.argc()) {
+    if (!hotkeys_option(c, &at, session.get())) return;
+  }
   session->started_ms = c.now_ms;
   session->usage_at_start = usage_now(c);
   c.executor.hot_keys = std::move(session);

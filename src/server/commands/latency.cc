@@ -5,6 +5,7 @@
 
 #include "resp/command_table.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/commands/trace.h"
 #include "server/context.h"
@@ -18,9 +19,7 @@ namespace {
 // Each of these two has replied with an error if it returns false or null.
 bool parse_entry_count(CommandContext& c, int64_t* count) {
   constexpr std::string_view kBadCount = "ERR count should be greater than or equal to -1";
-  if (!c.integer(2, count, kBadCount)) return false;
-  if (*count < -1) c.fail(kBadCount);
-  return *count >= -1;
+  return number_within(c, 2, -1, INT64_MAX, kBadCount, count);
 }
 
 CommandLog* named_log(CommandContext& c, size_t argument) {

@@ -3,6 +3,7 @@
 
 #include "resp/command_table.h"
 #include "resp/facts.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/metrics/memory_report.h"
@@ -15,8 +16,7 @@ void memory_usage_command(CommandContext& c) {
   if (c.argc() > 3) {
     int64_t samples;
     if (c.argc() != 5 || !c.is(3, "SAMPLES")) return c.fail();
-    if (!c.integer(4, &samples)) return;
-    if (samples < 0) return c.fail();
+    if (!integer_within(c, 4, 0, INT64_MAX, errors::kSyntax, &samples)) return;
   }
   const Object* object = c.find_write(c.key(2));
   if (object == nullptr) return c.reply.null();

@@ -8,6 +8,7 @@
 
 #include "resp/facts.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -53,14 +54,14 @@ void reply_slot_rows(CommandContext& c, const std::vector<SlotRow>& rows) {
 
 void slot_stats_of_range(CommandContext& c) {
   constexpr std::string_view kNoSuchSlot = "ERR Invalid or out of range slot";
-  uint64_t first = 0, last = 0;
-  if (!c.number_from(3, 0, kNoSuchSlot, &first) || !c.number_from(4, 0, kNoSuchSlot, &last)) return;
-  if (first >= kSlotCount || last >= kSlotCount) return c.fail(kNoSuchSlot);
+  SlotId first = 0, last = 0;
+  if (!number_within(c, 3, 0, kSlotCount - 1, kNoSuchSlot, &first)) return;
+  if (!number_within(c, 4, 0, kSlotCount - 1, kNoSuchSlot, &last)) return;
   if (first > last) {
     return c.fail("ERR Start slot number " + std::to_string(first) +
                   " is greater than end slot number " + std::to_string(last));
   }
-  reply_slot_rows(c, slot_rows(c, {static_cast<SlotId>(first), static_cast<SlotId>(last)}));
+  reply_slot_rows(c, slot_rows(c, {first, last}));
 }
 
 void slot_stats_in_order(CommandContext& c) {
@@ -74,8 +75,7 @@ void slot_stats_in_order(CommandContext& c) {
   int limits = 0, orders = 0;
   for (size_t i = 4; i < c.argc(); ++i) {
     if (c.is(i, "limit") && i + 1 < c.argc()) {
-      if (!c.number_from(++i, 1, kBadLimit, &limit)) return;
-      if (limit > kSlotCount) return c.fail(kBadLimit);
+      if (!number_within(c, ++i, 1, kSlotCount, kBadLimit, &limit)) return;
       ++limits;
     } else if (c.is(i, "asc") || c.is(i, "desc")) {
       ascends = c.is(i, "asc");

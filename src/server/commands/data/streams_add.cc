@@ -89,14 +89,11 @@ void xcfgset_command(CommandContext& c) {
   for (size_t i = 2; i < c.argc(); i += 2) {
     const bool duration = c.is(i, "IDMP-DURATION");
     if ((!duration && !c.is(i, "IDMP-MAXSIZE")) || i + 1 == c.argc()) return c.fail();
-    int64_t& value = duration ? seconds : entries;
-    if (!c.integer(i + 1, &value)) return;
-    if (duration && (value < 1 || value > kMostSeconds)) {
-      return c.fail("ERR IDMP-DURATION must be between 1 and 86400 seconds");
-    }
-    if (!duration && (value < 1 || value > kMostEntries)) {
-      return c.fail("ERR IDMP-MAXSIZE must be between 1 and 10000 entries");
-    }
+    const std::string_view error = duration
+                                       ? "ERR IDMP-DURATION must be between 1 and 86400 seconds"
+                                       : "ERR IDMP-MAXSIZE must be between 1 and 10000 entries";
+    const int64_t most = duration ? kMostSeconds : kMostEntries;
+    if (!integer_within(c, i + 1, 1, most, error, duration ? &seconds : &entries)) return;
   }
   if (seconds == 0 && entries == 0) return c.fail("ERR At least one parameter must be specified");
   const StreamGroup* producers = Stream::of(*stream.object).producers();

@@ -176,8 +176,7 @@ bool parse_xclaim_options(CommandContext& c, AutoclaimOptions* options) {
   constexpr int64_t kMostCount = std::numeric_limits<int64_t>::max() / 16;
   for (size_t i = 6; i < c.argc(); ++i) {
     if (c.is(i, "count") && i + 1 < c.argc()) {
-      if (!c.integer(++i, &options->count, kCountError)) return false;
-      if (options->count < 1 || options->count > kMostCount) return refuse(c, kCountError);
+      if (!number_within(c, ++i, 1, kMostCount, kCountError, &options->count)) return false;
     } else if (c.is(i, "justid")) {
       options->just_ids = true;
     } else {

@@ -271,10 +271,9 @@ void msetnx_command(CommandContext& c) {
 }
 
 void msetex_command(CommandContext& c) {
-  int64_t count;
-  if (!c.integer(1, &count, "ERR invalid numkeys value")) return;
-  if (count < 1 || count > INT32_MAX) return c.fail("ERR invalid numkeys value");
-  const size_t end = 2 + 2 * static_cast<size_t>(count);
+  size_t count;
+  if (!number_within(c, 1, 1, INT32_MAX, "ERR invalid numkeys value", &count)) return;
+  const size_t end = 2 + 2 * count;
   if (end > c.argc()) return c.fail("ERR wrong number of key-value pairs");
   SetOptions options;
   int64_t expire_at_ms;

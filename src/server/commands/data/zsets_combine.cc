@@ -88,22 +88,18 @@ bool take_aggregate(CommandContext& c, size_t i, Aggregate* aggregate) {
 
 bool take_zset_options(CommandContext& c, size_t i, Combination* call, std::vector<Input>* inputs) {
   const bool weighs = call->operation != Operation::kDifference && !call->count_only;
-  while (i < c.argc()) {
+  for (; i < c.argc(); ++i) {
     const size_t behind = c.argc() - i - 1;
     if (weighs && behind >= inputs->size() && c.is(i, "weights")) {
       for (Input& input : *inputs) {
         if (!c.real(++i, &input.weight, "ERR weight value is not a float")) return false;
       }
-      ++i;
     } else if (weighs && behind >= 1 && c.is(i, "aggregate")) {
-      if (!take_aggregate(c, i + 1, &call->aggregate)) return false;
-      i += 2;
+      if (!take_aggregate(c, ++i, &call->aggregate)) return false;
     } else if (!call->store && !call->count_only && c.is(i, "withscores")) {
       call->with_scores = true;
-      ++i;
     } else if (call->count_only && behind >= 1 && c.is(i, "limit")) {
-      if (!c.number_from(i + 1, 0, "ERR LIMIT can't be negative", &call->limit)) return false;
-      i += 2;
+      if (!c.number_from(++i, 0, "ERR LIMIT can't be negative", &call->limit)) return false;
     } else {
       return refuse(c);
     }
