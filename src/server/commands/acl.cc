@@ -1,6 +1,7 @@
 // ACL: users, their rules, what was denied, and the file that keeps them. What rules mean is in
 // resp/acl/acl_user.h; closing clients and the file's I/O are the server's (resp/acl/access.cc).
 #include <algorithm>
+#include <ranges>
 #include <string>
 
 #include "base/random.h"
@@ -215,12 +216,9 @@ constexpr CommandSpec kAclCommands[] = {
 }  // namespace
 
 void reply_denials(const AclLog& log, int64_t count, int64_t now_ms, ReplyWriter& reply) {
-  size_t left = std::min(static_cast<size_t>(std::max<int64_t>(count, 0)), log.entries().size());
-  reply.array(left);
-  for (const AclLog::Entry& entry : log.entries()) {
-    if (left-- == 0) break;
-    reply_denial(entry, now_ms, reply);
-  }
+  const auto shown = log.entries() | std::views::take(std::max<int64_t>(count, 0));
+  reply.array(shown.size());
+  for (const AclLog::Entry& entry : shown) reply_denial(entry, now_ms, reply);
 }
 
 bool may_run(CommandContext& c, std::span<const std::string_view> args) {

@@ -35,19 +35,15 @@ void reply_find_keys(Call& c, const KeySpec& key) {
   };
   c.reply.bulk("find_keys");
   c.reply.map(2);
-  c.reply.bulk("type");
+  Facts{c.reply}.text("type", key.find == KeySpec::kCounted ? "keynum" : "range");
+  c.reply.bulk("spec");
+  c.reply.map(3);
   if (key.find == KeySpec::kCounted) {
-    c.reply.bulk("keynum");
-    c.reply.bulk("spec");
-    c.reply.map(3);
     number("keynumidx", 0);
     number("firstkey", 1);
     number("keystep", key.step);
     return;
   }
-  c.reply.bulk("range");
-  c.reply.bulk("spec");
-  c.reply.map(3);
   const bool relative = key.last < 0 || key.find == KeySpec::kKeyword;
   number("lastkey", relative ? key.last : key.last - key.first);
   number("keystep", key.step);
@@ -129,6 +125,7 @@ void command_info(Call& c) {
 void reply_argument(Call& c, const SyntaxNode& node);
 
 void reply_arguments(Call& c, const std::vector<SyntaxNode>& nodes) {
+  c.reply.bulk("arguments");
   c.reply.array(nodes.size());
   for (const SyntaxNode& node : nodes) reply_argument(c, node);
 }
@@ -154,9 +151,7 @@ void reply_argument(Call& c, const SyntaxNode& node) {
   if (is_key) facts.number("key_spec_index", static_cast<uint64_t>(node.key_index));
   if (!node.token.empty()) facts.text("token", node.token);
   if (flags) reply_argument_flags(c, node);
-  if (!is_group) return;
-  c.reply.bulk("arguments");
-  reply_arguments(c, node.children);
+  if (is_group) reply_arguments(c, node.children);
 }
 
 // What Redis's documentation advises against.
@@ -198,10 +193,7 @@ void reply_docs(Call& c, const Command& command) {
   facts.text("group", spec.group);
   if (!spec.complexity.empty()) facts.text("complexity", spec.complexity);
   if (deprecated != nullptr) reply_deprecated(c, *deprecated);
-  if (!arguments.empty()) {
-    c.reply.bulk("arguments");
-    reply_arguments(c, arguments);
-  }
+  if (!arguments.empty()) reply_arguments(c, arguments);
   if (command.subcommands.empty()) return;
   c.reply.bulk("subcommands");
   c.reply.map(command.subcommands.size());

@@ -1,5 +1,6 @@
 // LATENCY, SLOWLOG and COMMANDLOG: which events were slow, and which calls were slow or large.
 #include <algorithm>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -32,12 +33,9 @@ CommandLog* named_log(CommandContext& c, size_t argument) {
 }
 
 void reply_log(CommandContext& c, const CommandLog& log, int64_t count) {
-  const auto& entries = log.entries();
-  const size_t shown =
-      count < 0 ? entries.size() : std::min(entries.size(), static_cast<size_t>(count));
-  c.reply.array(shown);
-  for (size_t i = 0; i < shown; ++i) {
-    const CommandLogEntry& entry = entries[i];
+  const auto shown = log.entries() | std::views::take(count < 0 ? INT64_MAX : count);
+  c.reply.array(shown.size());
+  for (const CommandLogEntry& entry : shown) {
     c.reply.array(6);
     c.reply.integer(static_cast<int64_t>(entry.id));
     c.reply.integer(entry.wall_seconds);

@@ -48,9 +48,7 @@ std::vector<Member> members_of_node(const std::vector<Member>& members, NodeId n
 
 void reply_member(CommandContext& c, const ReplicaCore& core, const Member& member, bool votes) {
   const std::vector<PeerStatus> peers = core.peer_status();
-  const auto peer = std::find_if(peers.begin(), peers.end(), [&member](const PeerStatus& status) {
-    return status.member == member;
-  });
+  const auto peer = std::ranges::find(peers, member, &PeerStatus::member);
   const bool self = member == core.self();
   const ServerHooks& hooks = c.server.hooks();
   const GroupPeer link = self ? GroupPeer() : hooks.group_peer(member.node);

@@ -136,7 +136,8 @@ void volume_read(CommandContext& c) {
 }
 
 // VOLUME WRITE name offset bytes FENCE number, VOLUME ZERO name offset size FENCE number
-void volume_change(CommandContext& c, bool zeroes) {
+void volume_change(CommandContext& c) {
+  const bool zeroes = c.is(1, "zero");
   Volume* volume = named_volume(c);
   uint64_t offset = 0, size = 0;
   const uint64_t most = zeroes ? UINT32_MAX : Volume::kMostAtOnce;
@@ -146,9 +147,6 @@ void volume_change(CommandContext& c, bool zeroes) {
                    : volume->write(offset, c.args[4], c.now_ms));
   c.reply.ok();
 }
-
-void write(CommandContext& c) { volume_change(c, false); }
-void zero(CommandContext& c) { volume_change(c, true); }
 
 constexpr uint32_t kVolumeReads = kReadonly | kAdmin | kNoScript | kNoMulti | kOnVolume;
 constexpr uint32_t kVolumeChanges = kWrite | kAdmin | kNoScript | kNoMulti | kOnVolume;
@@ -170,11 +168,11 @@ constexpr CommandSpec kVolume[] = {
     device_row("resize", 4, kManagesDevices, resize, "O(1)",
                "Changes the size of a volume. NBD clients see the new size when they reconnect.",
                "name bytes"),
-    device_row("write", 7, kVolumeChanges, write, "O(N) where N is the number of bytes",
+    device_row("write", 7, kVolumeChanges, volume_change, "O(N) where N is the number of bytes",
                "Changes bytes of a volume, and returns when they are on stable media.",
                "name offset bytes FENCE number")
         .needing(volume_needs),
-    device_row("zero", 7, kVolumeChanges, zero, "O(N) where N is the number of bytes",
+    device_row("zero", 7, kVolumeChanges, volume_change, "O(N) where N is the number of bytes",
                "Makes bytes of a volume zero, and returns when that is on stable media.",
                "name offset size FENCE number")
         .needing(volume_needs),

@@ -1,7 +1,7 @@
 // See collection_scan.h.
 #include "server/commands/data/collection_scan.h"
 
-#include <charconv>
+#include "base/text/parse_number.h"
 
 namespace holdfast {
 
@@ -11,8 +11,7 @@ bool parse_cursor(std::string_view text, uint64_t* cursor) {
   if (text.empty()) return true;
   const bool negative = text[0] == '-';
   if (negative || text[0] == '+') text.remove_prefix(1);
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *cursor);
-  if (error != std::errc() || end != text.data() + text.size()) return false;
+  if (parse_number(text, cursor) != std::errc()) return false;
   if (negative) *cursor = 0 - *cursor;
   return true;
 }

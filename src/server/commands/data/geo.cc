@@ -1,7 +1,6 @@
 // Geo commands: places as sorted sets of members whose scores are geohashes.
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,10 +20,8 @@ constexpr size_t kMaxDigits = 320;  // of a double in full
 bool geo_point_argument(CommandContext& c, size_t i, GeoPoint* point) {
   if (!c.real(i, &point->longitude) || !c.real(i + 1, &point->latitude)) return false;
   if (geo_valid(*point)) return true;
-  char text[2 * kMaxDigits + 64];
-  const int size = std::snprintf(text, sizeof text, "ERR invalid longitude,latitude pair %f,%f",
-                                 point->longitude, point->latitude);
-  return refuse(c, {text, static_cast<size_t>(size)});
+  return refuse(c, "ERR invalid longitude,latitude pair " + std::to_string(point->longitude) + "," +
+                       std::to_string(point->latitude));
 }
 
 bool geo_unit_argument(CommandContext& c, size_t i, double* meters) {

@@ -225,8 +225,7 @@ void order_integers(const CollectionLimits& limits, Members* result) {
 // gone through and asked for in the others, smaller ones first.
 template <typename Visit>
 void set_intersect(Sets& sets, Visit&& visit) {
-  std::sort(sets.begin(), sets.end(),
-            [](const auto& a, const auto& b) { return a.size() < b.size(); });
+  std::ranges::sort(sets, {}, &Lookup::size);
   if (sets[0].size() == 0) return;
   SetCursor cursor(sets[0].collection());
   while (cursor.next()) {

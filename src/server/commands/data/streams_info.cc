@@ -1,18 +1,13 @@
 // XINFO: what streams, groups and consumers are like.
 #include <algorithm>
-#include <concepts>
 
+#include "resp/facts.h"
 #include "resp/help.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/rows.h"
 
 namespace holdfast {
 namespace {
-
-void number(ReplyWriter& reply, std::string_view name, std::integral auto value) {
-  reply.bulk(name);
-  reply.integer(static_cast<int64_t>(value));
-}
 
 void id_field(ReplyWriter& reply, std::string_view name, const StreamId& id) {
   reply.bulk(name);
@@ -45,26 +40,27 @@ const Stream* find_stream_for_xinfo(CommandContext& c) {
 // --- STREAM ---
 
 void reply_stream_facts(ReplyWriter& reply, const Stream& stream) {
-  number(reply, "length", stream.length());
-  number(reply, "radix-tree-keys", stream.blocks());
-  number(reply, "radix-tree-nodes", stream.nodes());
+  const Facts facts{reply};
+  facts.number("length", stream.length());
+  facts.number("radix-tree-keys", stream.blocks());
+  facts.number("radix-tree-nodes", stream.nodes());
   id_field(reply, "last-generated-id", stream.last_id());
   id_field(reply, "max-deleted-entry-id", stream.max_deleted_id());
-  number(reply, "entries-added", stream.entries_added());
+  facts.number("entries-added", stream.entries_added());
   id_field(reply, "recorded-first-entry-id", stream.first_id());
   const StreamGroup* producers = stream.producers();
   if (producers == nullptr) return;
-  number(reply, "idmp-duration", producers->last_id.ms);
-  number(reply, "idmp-maxsize", producers->last_id.seq);
-  number(reply, "pids-tracked", producers->consumers.size());
-  number(reply, "iids-tracked", producers->pending.size());
-  number(reply, "iids-added", producers->entries_read);
-  number(reply, "iids-duplicates", producers->tags->sent_again);
+  facts.number("idmp-duration", producers->last_id.ms);
+  facts.number("idmp-maxsize", producers->last_id.seq);
+  facts.number("pids-tracked", producers->consumers.size());
+  facts.number("iids-tracked", producers->pending.size());
+  facts.number("iids-added", producers->entries_read);
+  facts.number("iids-duplicates", producers->tags->sent_again);
 }
 
 // The fields of producers appear only once the stream has used IDMP or XCFGSET. Clients that were
 // written for Redis 7, such as go-redis, fail on a field that they do not know.
-size_t facts(const Stream& stream) { return stream.producers() == nullptr ? 7 : 13; }
+size_t count_stream_facts(const Stream& stream) { return stream.producers() == nullptr ? 7 : 13; }
 
 void reply_edge(ReplyWriter& reply, const Stream& stream, std::string_view name, bool last) {
   reply.bulk(name);
@@ -87,12 +83,12 @@ void reply_pending_times(ReplyWriter& reply, const StreamPending& pending) {
 void reply_full_consumer(ReplyWriter& reply, const StreamGroup& group,
                          const StreamConsumers::value_type& named, uint64_t most) {
   const StreamConsumer& consumer = named.second;
+  const Facts facts{reply};
   reply.map(5);
-  reply.bulk("name");
-  reply.bulk(named.first);
-  number(reply, "seen-time", consumer.seen_ms);
-  number(reply, "active-time", consumer.active_ms);
-  number(reply, "pel-count", consumer.pending.size());
+  facts.text("name", named.first);
+  facts.number("seen-time", consumer.seen_ms);
+  facts.number("active-time", consumer.active_ms);
+  facts.number("pel-count", consumer.pending.size());
   reply.bulk("pending");
   uint64_t left = shown(consumer.pending.size(), most);
   reply.array(left);
@@ -109,13 +105,13 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream,
   // Like the fields of producers, this one is left out for those who do not use the feature.
   const auto* nobody = group.consumer(kStreamNobody);
   const uint64_t released = nobody == nullptr ? 0 : nobody->second.pending.size();
+  const Facts facts{reply};
   reply.map(released == 0 ? 7 : 8);
-  reply.bulk("name");
-  reply.bulk(named.first);
+  facts.text("name", named.first);
   id_field(reply, "last-delivered-id", group.last_id);
   entries_read_and_lag(reply, stream, group);
-  number(reply, "pel-count", group.pending.size());
-  if (released != 0) number(reply, "nacked-count", released);
+  facts.number("pel-count", group.pending.size());
+  if (released != 0) facts.number("nacked-count", released);
   reply.bulk("pending");
   uint64_t left = shown(group.pending.size(), most);
   reply.array(left);
@@ -133,7 +129,7 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream,
 }
 
 void reply_full(ReplyWriter& reply, const Stream& stream, uint64_t most) {
-  reply.map(facts(stream) + 2);
+  reply.map(count_stream_facts(stream) + 2);
   reply_stream_facts(reply, stream);
   reply.bulk("entries");
   reply_stream_range(reply, stream, StreamId(), StreamId::max(), most);
@@ -146,9 +142,9 @@ void xinfo_stream_command(CommandContext& c) {
   const Stream* stream = find_stream_for_xinfo(c);
   if (stream == nullptr) return;
   if (c.argc() == 3) {
-    c.reply.map(facts(*stream) + 3);
+    c.reply.map(count_stream_facts(*stream) + 3);
     reply_stream_facts(c.reply, *stream);
-    number(c.reply, "groups", stream->groups().size());
+    Facts{c.reply}.number("groups", stream->groups().size());
     reply_edge(c.reply, *stream, "first-entry", false);
     reply_edge(c.reply, *stream, "last-entry", true);
     return;
@@ -170,11 +166,11 @@ void xinfo_groups_command(CommandContext& c) {
   if (stream == nullptr) return;
   c.reply.array(stream->groups().size());
   for (const auto& [name, group] : stream->groups()) {
+    const Facts facts{c.reply};
     c.reply.map(6);
-    c.reply.bulk("name");
-    c.reply.bulk(name);
-    number(c.reply, "consumers", count_shown_consumers(group));
-    number(c.reply, "pending", group.pending.size());
+    facts.text("name", name);
+    facts.number("consumers", count_shown_consumers(group));
+    facts.number("pending", group.pending.size());
     id_field(c.reply, "last-delivered-id", group.last_id);
     entries_read_and_lag(c.reply, *stream, group);
   }
@@ -188,13 +184,12 @@ void xinfo_consumers_command(CommandContext& c) {
   c.reply.array(count_shown_consumers(*group));
   for (const auto& [name, consumer] : shown_consumers(*group)) {
     const bool was_active = consumer.active_ms != StreamConsumer::kNever;
+    const Facts facts{c.reply};
     c.reply.map(4);
-    c.reply.bulk("name");
-    c.reply.bulk(name);
-    number(c.reply, "pending", consumer.pending.size());
-    number(c.reply, "idle", std::max<int64_t>(c.now_ms - consumer.seen_ms, 0));
-    number(c.reply, "inactive",
-           was_active ? c.now_ms - consumer.active_ms : StreamConsumer::kNever);
+    facts.text("name", name);
+    facts.number("pending", consumer.pending.size());
+    facts.number("idle", std::max<int64_t>(c.now_ms - consumer.seen_ms, 0));
+    facts.number("inactive", was_active ? c.now_ms - consumer.active_ms : StreamConsumer::kNever);
   }
 }
 

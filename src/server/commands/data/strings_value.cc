@@ -1,10 +1,10 @@
 // SET, GET and their kin: string values as a whole.
 //
 // SET without options and GET are the hot path: they allocate nothing and copy no value.
-#include <cstdio>
 #include <limits>
 #include <string>
 
+#include "base/text/quoted.h"
 #include "resp/command_table.h"
 #include "server/commands/data/expiry.h"
 #include "server/commands/data/strings.h"
@@ -80,10 +80,7 @@ bool time_argument(CommandContext& c, size_t i, unsigned option, int64_t* at_ms)
 // XXH3 of a string, as DIGEST shows it.
 std::string string_digest(const Object& object) {
   IntScratch scratch;
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx",
-                static_cast<unsigned long long>(hash_of(object.string(scratch), 0)));
-  return text;
+  return hex16(hash_of(object.string(scratch), 0));
 }
 
 // Whether a string is as one of kCompares asks with argument i; false when an error was replied.

@@ -171,10 +171,7 @@ void zset_subtract(const std::vector<Input>& inputs, ZsetBuilder* result) {
 
 void reply_count(CommandContext& c, const Combination& call, const std::vector<Input>& inputs) {
   uint64_t count = 0;
-  zset_intersect(call, inputs, [&](std::string_view, double) {
-    ++count;
-    return call.limit == 0 || count < call.limit;
-  });
+  zset_intersect(call, inputs, [&](std::string_view, double) { return ++count != call.limit; });
   c.reply.integer(static_cast<int64_t>(count));
 }
 
@@ -186,8 +183,7 @@ void zset_combine(CommandContext& c, Operation operation, bool count_only = fals
   if (!take_zset_options(c, count_at + 1 + inputs.size(), &call, &inputs)) return;
   if (call.operation != Operation::kDifference) {
     // Also decides in which order scores are added.
-    std::stable_sort(inputs.begin(), inputs.end(),
-                     [](const Input& a, const Input& b) { return a.size() < b.size(); });
+    std::ranges::stable_sort(inputs, {}, &Input::size);
   }
   if (call.count_only) return reply_count(c, call, inputs);
   ZsetBuilder result(c.keyspace().limits().hash_seed);

@@ -119,6 +119,9 @@ using JsonAction = std::function<void(const JsonMatch&, JsonEdits&)>;
 void for_json_matches(CommandContext& c, const JsonPath& path, json::Kind kind,
                       const JsonAction& act);
 
+// JSON.ARRLEN, JSON.OBJLEN and JSON.STRLEN.
+void reply_json_lengths(CommandContext& c, json::Kind kind);
+
 // As JSON.TYPE says it.
 std::string_view json_type_name(const json::Value& value);
 JsonRefusal json_key_missing();

@@ -42,12 +42,7 @@ void json_arrinsert(CommandContext& c) {
   if (int64_t index = 0; c.integer(3, &index)) insert_json_elements(c, 4, index);
 }
 
-void json_arrlen(CommandContext& c) {
-  if (c.argc() > 3) return c.fail(wrong_arity(c));
-  for_json_matches(c, {c, 2}, json::Kind::kArray, [&c](const JsonMatch& array, JsonEdits&) {
-    c.reply.integer(json_length(array));
-  });
-}
+void json_arrlen(CommandContext& c) { reply_json_lengths(c, json::Kind::kArray); }
 
 // A `stop` of 0 is the end.
 void json_arrindex(CommandContext& c) {

@@ -105,12 +105,7 @@ int64_t json_string_length(const json::Value& string) {
   return std::ssize(string.string(&scratch));
 }
 
-void json_strlen(CommandContext& c) {
-  if (c.argc() > 3) return c.fail(wrong_arity(c));
-  for_json_matches(c, {c, 2}, json::Kind::kString, [&c](const JsonMatch& match, JsonEdits&) {
-    c.reply.integer(json_string_length(match.value));
-  });
-}
+void json_strlen(CommandContext& c) { reply_json_lengths(c, json::Kind::kString); }
 
 void json_strappend(CommandContext& c) {
   if (c.argc() > 4) return c.fail(wrong_arity(c));
@@ -125,12 +120,7 @@ void json_strappend(CommandContext& c) {
       });
 }
 
-void json_objlen(CommandContext& c) {
-  if (c.argc() > 3) return c.fail(wrong_arity(c));
-  for_json_matches(c, {c, 2}, json::Kind::kObject, [&c](const JsonMatch& match, JsonEdits&) {
-    c.reply.integer(static_cast<int64_t>(match.value.length()));
-  });
-}
+void json_objlen(CommandContext& c) { reply_json_lengths(c, json::Kind::kObject); }
 
 void json_objkeys(CommandContext& c) {
   if (c.argc() > 3) return c.fail(wrong_arity(c));
@@ -171,6 +161,14 @@ constexpr CommandSpec kJsonValueCommands[] = {
 };
 
 }  // namespace
+
+void reply_json_lengths(CommandContext& c, json::Kind kind) {
+  if (c.argc() > 3) return c.fail(wrong_arity(c));
+  for_json_matches(c, {c, 2}, kind, [&](const JsonMatch& match, JsonEdits&) {
+    if (kind == json::Kind::kString) return c.reply.integer(json_string_length(match.value));
+    c.reply.integer(static_cast<int64_t>(match.value.length()));
+  });
+}
 
 std::span<const CommandSpec> json_value_commands() { return kJsonValueCommands; }
 
