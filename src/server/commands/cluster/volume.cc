@@ -10,7 +10,6 @@
 #include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/cluster/device_orders.h"
-#include "server/commands/cluster/device_rows.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/request/needs.h"

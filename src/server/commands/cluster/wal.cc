@@ -17,7 +17,6 @@
 #include "resp/help.h"
 #include "server/commands/arguments.h"
 #include "server/commands/cluster/device_orders.h"
-#include "server/commands/cluster/device_rows.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
