@@ -36,8 +36,9 @@ void watch(CommandContext& c) {
   c.reply.ok();
 }
 
+// A transaction that starts over needs its watches again, so a queued UNWATCH leaves them to EXEC.
 void unwatch(CommandContext& c) {
-  if (session_of(c).has_transaction()) {
+  if (session_of(c).has_transaction() && c.outer() == nullptr) {
     c.server.watched_keys().unwatch_all(session_of(c).transaction());
     session_of(c).transaction().clear_spoiled();
   }

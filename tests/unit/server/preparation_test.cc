@@ -63,7 +63,7 @@ TEST_CASE("preparation: a transaction starts over for a page, and keeps its watc
     ColdServer f;
     const auto client = f.connect();
     for (const Words& words :
-         {Words{"WATCH", "w"}, {"MULTI"}, {"INCR", "n"}, {"LINDEX", "q", "2000"}}) {
+         {Words{"WATCH", "w"}, {"MULTI"}, {"UNWATCH"}, {"INCR", "n"}, {"LINDEX", "q", "2000"}}) {
       client->run(words);
     }
     f.disk().hold_reads(0);
@@ -72,7 +72,7 @@ TEST_CASE("preparation: a transaction starts over for a page, and keeps its watc
     CHECK(f.run({"EXISTS", "n"}) == ":0\r\n");
     if (changed) f.run({"SET", "w", "1"});
     f.disk().hold_reads(UINT64_MAX);
-    CHECK(client->received(100) == (changed ? "*-1\r\n" : "*2\r\n:1\r\n" + bulk(job(2000))));
+    CHECK(client->received(100) == (changed ? "*-1\r\n" : "*3\r\n+OK\r\n:1\r\n" + bulk(job(2000))));
     CHECK(f.reads_on_the_spot() == 0);
   }
 }
