@@ -174,7 +174,7 @@ void CommandContext::publish_event(std::string_view event, DbId db, const KeyRef
 std::string& CommandContext::operands() { return executor.operands(); }
 
 void CommandContext::show_to_monitors() {
-  if (origin.replays || ++origin.request.nesting.shown <= origin.request.shown) return;
+  if (origin.replays || origin.request.nesting.told.shown++ < origin.request.told.shown) return;
   client.front.show_to_monitors(*this, client.settings.db, in_script_);
 }
 

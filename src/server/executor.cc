@@ -23,6 +23,12 @@ bool may_start_over(const NodeRequest& request) {
   return request.preparation == nullptr || request.preparation->may_start_over();
 }
 
+// Whether an earlier run of the command's script or transaction has come this far.
+bool was_counted(const CommandContext& context) {
+  NodeRequest& request = context.origin.request;
+  return context.outer() != nullptr && request.nesting.told.counted++ < request.told.counted;
+}
+
 [[gnu::cold]] void add_to_log(const CommandContext& context, CommandLog& log, int64_t amount,
                               int64_t threshold, uint64_t max_len) {
   log.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
@@ -126,7 +132,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   }
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
   *clock_ns = clock_.mono_ns();
-  if (!context.waits()) {
+  if (!context.waits() && !was_counted(context)) {
     const int64_t took_ns = *clock_ns - start_ns;
     record_call(context, {start, errors_before}, took_ns);
     log_call(context, took_ns / 1000, output.position() - start);

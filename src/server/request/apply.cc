@@ -135,7 +135,9 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   if (context.restart() < CommandContext::Restart::kPrepared) return;
   front.stats().keyspace_hits = hits;
   front.stats().keyspace_misses = misses;
-  if (nests) request.shown = std::max(request.shown, request.nesting.shown);
+  if (!nests) return;
+  request.told.shown = std::max(request.told.shown, request.nesting.told.shown);
+  request.told.counted = std::max(request.told.counted, request.nesting.told.counted);
 }
 
 // The request has been undone, and stays in the buffer.

@@ -58,6 +58,10 @@ struct CallProgress {
 };
 
 struct NodeRequest {
+  // The commands of a script or transaction that monitors have seen, and that statistics have.
+  struct Told {
+    uint32_t shown = 0, counted = 0;
+  };
   enum class Stage : uint8_t {
     kNew,
     kReachesOut,  // It has a script, and has to begin anew over several shards.
@@ -83,7 +87,7 @@ struct NodeRequest {
   uint64_t large_reply_bytes = 0;         // of a reply that was taken back for lack of room
   uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
   Stage stage = Stage::kNew;
-  uint32_t shown = 0;                        // commands that monitors saw before it started over
+  Told told;                                 // by the runs before it started over
   AttemptId traced_lock;                     // the last that it has waited for, if it is traced
   std::unique_ptr<Preparation> preparation;  // null: it has lacked nothing
   std::unique_ptr<CallProgress> progress;
@@ -97,7 +101,7 @@ struct NodeRequest {
     bool meets_pages = false;     // the command that runs ends at a cold page (PageIsCold)
     bool changed = false;         // one of its commands has written or published
     bool turned_away = false;     // before that, the node refused one of them for the moment
-    uint32_t shown = 0;           // commands that monitors have seen
+    Told told = {};
   } nesting;
 };
 

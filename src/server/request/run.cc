@@ -82,7 +82,7 @@ void NodeRequest::end() {
   progress = nullptr;
   preparation = nullptr;
   traced_lock = {};
-  shown = 0;
+  told = {};
   stage = Stage::kNew;
   large_reply_bytes = 0;
   has_waited = false;

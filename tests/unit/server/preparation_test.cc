@@ -77,7 +77,7 @@ TEST_CASE("preparation: a transaction starts over for a page, and keeps its watc
   }
 }
 
-TEST_CASE("preparation: subscribers and monitors see a script that starts over once") {
+TEST_CASE("preparation: subscribers, monitors and INFO see a script that starts over once") {
   ColdServer f;
   const auto subscriber = f.connect(), monitor = f.connect();
   subscriber->run({"SUBSCRIBE", "news"});
@@ -89,6 +89,10 @@ TEST_CASE("preparation: subscribers and monitors see a script that starts over o
   CHECK(f.reads_on_the_spot() == 0);
   CHECK(subscriber->received() == encode_request({"message", "news", "once"}));
   CHECK(std::ranges::count(monitor->received(), '\n') == 6);
+  const std::string info = f.run({"INFO", "commandstats"});
+  for (const char* calls : {"_eval:calls=1,", "_incr:calls=1,", "_get:calls=3,"}) {
+    CHECK_MESSAGE(info.find(calls) != std::string::npos, info);
+  }
 }
 
 TEST_CASE("preparation: a script that meets one cold value after another still ends") {
