@@ -64,6 +64,7 @@ class ColdValues {
   using Peeked = std::function<void(std::optional<std::string> value)>;
   void peek(DbId db, const Object& object, Peeked done);
   size_t fetching() const { return fetches_.size(); }
+  bool is_fetching(const Object& object) const { return fetches_.contains(object.ref()); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
   // A value for which `stays` returns true is left alone. `stays` may be empty.
   using Stays = std::function<bool(const Object&)>;

@@ -6,6 +6,13 @@
 #include "base/assert.h"
 
 namespace holdfast {
+namespace {
+
+bool is_on_its_way(const Needs::Found& found) {
+  return found.shard->cold_values().is_fetching(*found.object);
+}
+
+}  // namespace
 
 Preparation::~Preparation() {
   reactor_.cancel(timer_);
@@ -29,7 +36,10 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
   if (!has_room && !needs.cold.empty() && asked_ == kUnasked) return State::kLacksRoom;
   const size_t missing = needs.cold.size() + (needs.blocks ? 1 : 0);
   if (missing > 0 && missing <= asked_ / 2) {
-    if (!has_turn(reads_.bytes() + needs.cold_bytes)) return wake_after(kLookMs);
+    const bool has_rivals = starts_ > 0 && std::ranges::any_of(needs.cold, is_on_its_way);
+    if (!has_turn(has_rivals ? UINT64_MAX : reads_.bytes() + needs.cold_bytes)) {
+      return wake_after(kLookMs);
+    }
     asked_ = missing;
     fetch(needs);
     if (awaits_reads()) return wake_after(kLookMs);

@@ -10,7 +10,9 @@
 // started over.
 //
 // Requests that read much stand in a line. The first may read any amount, and the others share a
-// sixteenth of memory.limit. So a burst of them takes little more memory than one.
+// sixteenth of memory.limit. So a burst of them takes little more memory than one. A script that
+// has met a value which another request is reading waits until it is the first. The workers of a
+// queue would otherwise all start over for each job.
 //
 // Threads: the reactor's only.
 #pragma once

@@ -2,6 +2,8 @@
 // done or shown twice.
 #include <doctest/doctest.h>
 
+#include <set>
+
 #include "tests/support/disk_server.h"
 
 namespace holdfast::preparation_test {
@@ -159,6 +161,22 @@ TEST_CASE("preparation: a script does not start over after what cannot be undone
       "return {redis.call('INCR', 'n'), redis.call('GET', '1')}";
   CHECK(f.run({"EVAL", script, "0"}) == "*2\r\n:1\r\n" + bulk(job(1)));
   CHECK(f.reads_on_the_spot() == 1);
+}
+
+TEST_CASE("preparation: workers that meet the same cold job take turns") {
+  ColdServer f;
+  std::vector<std::unique_ptr<TestClient>> workers(kValues);
+  for (auto& worker : workers) worker = f.connect();
+  f.disk().hold_reads(0);
+  for (const auto& worker : workers) {
+    worker->send({"EVAL", "return redis.call('GET', redis.call('INCR', 'next') - 1)", "0"});
+  }
+  f.advance_ms(20);
+  f.disk().hold_reads(UINT64_MAX);
+  std::set<std::string> jobs;
+  for (const auto& worker : workers) jobs.insert(worker->received(100));
+  for (int i = 0; i < kValues; ++i) CHECK(jobs.contains(bulk(job(i))));
+  CHECK(f.reads_on_the_spot() == 0);
 }
 
 TEST_CASE("preparation: a request that is refused reads nothing") {
