@@ -239,6 +239,14 @@ def test_one_thread_may_read_its_connections_in_any_order():
             read()
 
 
+def test_a_script_that_deletes_many_cold_keys_keeps_to_the_limit():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        send(c, (("SET", i, NOISE[:5000]) for i in range(30_000)))
+        c("EVAL", "for _, k in ipairs(KEYS) do redis.call('UNLINK', k) end", 30_000, *range(30_000))
+        check_equal(c("DBSIZE"), 0)
+        check_peak(server, 32)
+
+
 def test_a_large_aggregation_is_named():
     copies = "".join(f' APPLY format("%s%s",@t,"{i}") AS c{i}' for i in range(12))
     words = f"FT.AGGREGATE i * LOAD 1 @t{copies} GROUPBY 12".split() + [f"@c{i}" for i in range(12)]

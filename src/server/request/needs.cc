@@ -18,6 +18,7 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
   }
   for (const FoundKey& key : keys) {
     Found found = find(key.index);
+    found.is_guess = command.has(kNoMandatoryKeys);
     const bool knows_length = command.reads_length && found.object != nullptr &&
                               found.object->cold() && found.object->cold_size().length > 0;
     if (!knows_length)

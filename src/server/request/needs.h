@@ -41,6 +41,7 @@ class Needs {
     KeyRef key;
     const Object* object = nullptr;
     std::vector<Part*> pages = {};  // those that are needed, if the object itself is in memory
+    bool is_guess = false;          // A script has declared the key, and may never read it.
   };
   struct Search {
     Collection list;

@@ -50,8 +50,10 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
 }
 
 void Preparation::fetch(const Needs& needs) {
+  const bool keeps_guesses = needs.cold_bytes <= memory_.bytes() / kShareOfLimit;
   for (const Needs::Found& found : needs.cold) {
-    if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object);
+    const bool keeps = !found.is_guess || keeps_guesses;
+    if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object, keeps);
     for (const Part* page : found.pages) reads_.add(*found.shard, *page);
   }
   met_values_ = {};
