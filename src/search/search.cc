@@ -170,6 +170,9 @@ void Search::read_next(uint64_t most_bytes) {
     content_bytes_ += bytes;
     if (content_bytes_ > most_bytes) throw std::length_error("results");
   }));
+  constexpr uint64_t kFewBytes = 64 << 10;
+  if (content_bytes_ < kFewBytes) return;
+  held_ = std::make_unique<HeldMemory>(content_bytes_, HeldMemory::kRead);
 }
 
 Results Search::finish() {

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "base/held_memory.h"
 #include "search/scan.h"
 
 namespace holdfast::search {
@@ -85,6 +86,7 @@ class Search {
   std::map<std::pair<const Segment*, Row>, Content> earlier_;  // read after an earlier choice
   size_t looked_ahead_ = 0;
   uint64_t content_bytes_ = 0;
+  std::unique_ptr<HeldMemory> held_;  // The contents are no data, so no write waits for them.
 };
 
 // Of the keys in the source's slots. REQUIRES: the index has caught up.

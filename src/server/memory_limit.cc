@@ -87,6 +87,10 @@ void MemoryLimit::cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const
   if (pages->home() != nullptr || shard.failed()) return;
   if (object.has_ref()) shard.checkpoint().rewrite(db, key, object.ref());
   shard.checkpoint().start();
+  expect_more();
+}
+
+void MemoryLimit::expect_more() {
   exhausted_ = false;
   for (const auto& hosted : hosted_) {
     hosted->fruitful_checkpoint = hosted->shard.checkpoint().finished_count();
@@ -350,10 +354,7 @@ void MemoryLimit::relieve() {
   if (used <= limit || freed > 0) helped_ns_ = now_ns;
   const bool others_help = shares_out() && now_ns - helped_ns_ < kPatienceMs * kNsPerMs;
   if (used <= mark || others_help || !(evicts() ? shards_.any(serves) : can_cool())) {
-    exhausted_ = false;
-    for (const auto& hosted : hosted_) {  // checkpoints before the need for one do not count
-      hosted->fruitful_checkpoint = hosted->shard.checkpoint().finished_count();
-    }
+    expect_more();
   } else {
     freed += evicts() ? evict_keys(used - std::min(freed, used - limit)) : cool_values(used);
   }

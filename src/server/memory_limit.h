@@ -75,6 +75,8 @@ class MemoryLimit {
   void watch();
   // Has the shard evict those keys over the next few milliseconds, if it is served here.
   void asked_to_evict(const Shard& shard, const Evict& evict);
+  // Forgets the checkpoints that have freed nothing so far, because the next may free more.
+  void expect_more();
   void set_compaction_behind(bool behind) { slabs_behind_ = behind; }
 
   uint64_t bytes() const { return options_.memory_limit; }

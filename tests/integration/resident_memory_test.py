@@ -247,6 +247,18 @@ def test_a_script_that_deletes_many_cold_keys_keeps_to_the_limit():
         check_peak(server, 32)
 
 
+def test_a_transaction_on_much_cold_data_brings_no_oom_for_others():
+    with Server("memory.limit=32mb") as server, server.client() as c, server.client() as asker:
+        send(c, (("SET", i, NOISE[:264_000]) for i in range(600)), 10)
+        send(asker, [("MULTI",), *(("EXPIRE", i, 999) for i in range(600))])
+        asker.send("EXEC")
+        while not select.select([asker.socket], [], [], 0.005)[0]:
+            c("INCR", "n")
+        check_equal(asker.read(), [1] * 600)
+        for _ in range(100):
+            c("INCR", "n")
+
+
 def test_a_large_aggregation_is_named():
     copies = "".join(f' APPLY format("%s%s",@t,"{i}") AS c{i}' for i in range(12))
     words = f"FT.AGGREGATE i * LOAD 1 @t{copies} GROUPBY 12".split() + [f"@c{i}" for i in range(12)]

@@ -34,7 +34,8 @@ void ColdReads::go_on() {
 }
 
 void ColdReads::begin(Shard& shard, const Read& read) {
-  const auto arrived = lifetime_.guard([this, bytes = read.kept_bytes] {
+  const uint64_t bytes = read.kept_bytes + read.kept_bytes / 4;  // The allocator rounds up.
+  const auto arrived = lifetime_.guard([this, bytes] {
     HF_ASSERT(reading_ > 0);
     --reading_;
     charge_.take(bytes);
@@ -44,12 +45,12 @@ void ColdReads::begin(Shard& shard, const Read& read) {
   Keyspace& keyspace = shard.keyspace();
   if (read.is_page) {
     Part* page = keyspace.parts().find_cold_page(read.ref);
-    if (page == nullptr) return charge_.take(read.kept_bytes);
+    if (page == nullptr) return charge_.take(bytes);
     keyspace.parts().fetch_page(*page, arrived);
   } else {
     const KeyRef key = keyspace.key(read.key);
     const Object* object = keyspace.find(read.db, key);
-    if (object == nullptr || !object->cold()) return charge_.take(read.kept_bytes);
+    if (object == nullptr || !object->cold()) return charge_.take(bytes);
     shard.cold_values().fetch(read.db, key, *object, arrived);
   }
   ++reading_;

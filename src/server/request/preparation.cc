@@ -17,6 +17,7 @@ bool is_on_its_way(const Needs::Found& found) {
 Preparation::~Preparation() {
   reactor_.cancel(timer_);
   leave_line();
+  if (reads_.bytes() > memory_.bytes() / kShareOfLimit) memory_.expect_more();
 }
 
 // Searches come first, because they may take long. Large values that do not fit together push each
