@@ -50,7 +50,7 @@ void ClientConn::count_memory() {
   } else if (is_flood(now.all)) {
     now.flood = now.all - now.shared;
   } else if (output.allocated_bytes() >= ClientMemory::kBehindBytes && !closing_ &&
-             client_class() == ClientClass::kNormal) {
+             client_class() == ClientClass::kNormal && !sends_first_) {
     now.unread = output.allocated_bytes();
     if (carries_others()) now.passed = now.shared;
   }

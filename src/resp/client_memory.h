@@ -47,7 +47,7 @@ class ClientMemory {
     uint64_t shared = 0;  // of those: large values and messages, which others may hold too
     uint64_t flood = 0;   // if the client is flooded: all that is not shared
     uint64_t apart = 0;   // the same, if its class has its own limit
-    uint64_t unread = 0;  // its replies, if it is behind with them
+    uint64_t unread = 0;  // its replies, if it is behind with them and could read them
     uint64_t passed = 0;  // of those, at a gateway link: the shared ones, which it is going to copy
   };
   class Client {
@@ -106,6 +106,7 @@ class ClientMemory {
   // A node and its gateway count their unread replies together. REQUIRES: there is no client yet.
   void share_replies_with(const ClientMemory& other) { unread_ = other.unread_; }
   const UnreadReplies& unread() const { return *unread_; }
+  bool has_late_readers() const { return unread_->bytes() > limit(); }
   // Replies may share their bytes with the data, so the whole process has to be over its share too.
   bool lacks_room_for_replies() const {
     return unread_->is_full() && !strict() && used_ &&

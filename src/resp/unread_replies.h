@@ -43,6 +43,7 @@ class UnreadReplies {
     most_ = std::max(share, std::min(most_, bytes_ + lift_));
   }
 
+  uint64_t bytes() const { return bytes_; }
   bool is_full() const { return bytes_ > most_; }
   // Replies up to this size never wait. All that were let through so take about another share.
   uint64_t small_bytes() const {

@@ -233,6 +233,24 @@ def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
         check_equal(c("GET", "runs"), b"30" if way in ("multi", "script") else None)
 
 
+def test_late_readers_leave_the_gateway_connections_for_others():
+    [port] = free_ports(1)
+    with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
+            contextlib.ExitStack() as stack:
+        c("MSET", "small", NOISE[:10_000], "large", NOISE)
+        wait_for("a checkpoint", lambda: c("SAVE"))
+        c("DEBUG", "COOL")
+        readers = [stack.enter_context(Client(port)) for _ in range(80)]
+        for reader in readers[:20]:
+            reader.send("GET", "large")
+        wait_for("waiting replies", lambda: "so large replies wait: " in str(info(c)))
+        for reader in readers[20:]:
+            reader.send("GET", "large")
+        check_equal(stack.enter_context(Client(port))("GET", "small"), NOISE[:10_000])
+        answered = select.select([reader.socket for reader in readers], [], [], 0)[0]
+        check(len(answered) < 40, f"it has waited for {len(answered)} large replies")
+
+
 def test_one_thread_may_read_its_connections_in_any_order():
     with Server("memory.limit=32mb") as server, contextlib.ExitStack() as stack:
         for read in reversed(ask_for_large_replies(stack, server.port, "bare")):

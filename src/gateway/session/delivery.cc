@@ -157,9 +157,11 @@ inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
   const int protocol = client_.reply.protocol(), database = client_.settings.db;
   if (!call.apart() && !detours_) return nodes_.shared(node, protocol, database, client_.id());
   LinkPool& pool = nodes_.pool(node, protocol, database);
-  if (!detours_ || call.blocks()) return pool.choose(call.blocks());
+  // Behind late readers, any command may have to wait for other clients.
+  const bool blocks = call.blocks() || client_.clients().memory().has_late_readers();
+  if (!detours_ || call.blocks()) return pool.choose(blocks);
   Backend*& detour = detour_[&node];
-  if (detour == nullptr) detour = &pool.choose(false);
+  if (detour == nullptr) detour = &pool.choose(blocks);
   return *detour;
 }
 
