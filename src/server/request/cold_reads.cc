@@ -34,7 +34,8 @@ void ColdReads::go_on() {
 }
 
 void ColdReads::begin(Shard& shard, const Read& read) {
-  const uint64_t bytes = read.kept_bytes + read.kept_bytes / 4;  // The allocator rounds up.
+  // The allocator may round a value up by a quarter.
+  const uint64_t bytes = read.kept_bytes + (read.is_page ? 0 : read.kept_bytes / 4);
   const auto arrived = lifetime_.guard([this, bytes] {
     HF_ASSERT(reading_ > 0);
     --reading_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "replica/transactions/drafts.h"
 
 namespace holdfast {
 namespace {
@@ -50,10 +51,13 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
   return wake_after(kCopiesLookMs);
 }
 
+// Values that may never be used are kept only within the share, and read only as far as they fit.
 void Preparation::fetch(const Needs& needs) {
-  const bool keeps_guesses = needs.cold_bytes <= memory_.bytes() / kShareOfLimit;
+  const uint64_t limit = memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX;
+  uint64_t guessed = 0;
   for (const Needs::Found& found : needs.cold) {
-    const bool keeps = !found.is_guess || keeps_guesses;
+    if (found.is_guess && (guessed += bytes_of_value(*found.object)) > limit / 2) continue;
+    const bool keeps = !found.is_guess || guessed <= limit / kShareOfLimit;
     if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object, keeps);
     for (const Part* page : found.pages) reads_.add(*found.shard, *page);
   }
