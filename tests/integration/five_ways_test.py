@@ -110,6 +110,7 @@ def cases_for(padded):
     with Server("engine.wal_bytes=16mb") as server, server.client() as c:
         c.pipeline([("HELLO", 3), ("SET", "a", 1)])
         cases = [case for case in all_cases(c, padded) if re.fullmatch(ONLY or ".*", case.name)]
+        check(cases, f"no command on data matches {ONLY}")
         return cases, c("DUMP", "a")
 
 

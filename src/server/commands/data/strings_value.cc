@@ -9,6 +9,7 @@
 #include "server/commands/data/expiry.h"
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
+#include "server/request/needs.h"
 
 namespace holdfast {
 namespace {
