@@ -52,7 +52,7 @@ struct ShardStep;
 struct ServerHooks {
   // The default of a hook whose absence needs no case of its own.
   template <typename Result>
-  static constexpr auto kNone = [](auto...) { return Result(); };
+  static constexpr auto kNone = [](const auto&...) { return Result(); };
 
   std::function<void()> shutdown;                 // SHUTDOWN was asked for
   std::function<void()> exit_now;                 // the same where nothing can be waited for

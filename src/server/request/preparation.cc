@@ -56,7 +56,8 @@ void Preparation::fetch(const Needs& needs) {
   const uint64_t limit = memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX;
   uint64_t guessed = 0;
   for (const Needs::Found& found : needs.cold) {
-    if (found.is_guess && (guessed += bytes_of_value(*found.object)) > limit / 2) continue;
+    if (found.is_guess) guessed += bytes_of_value(*found.object);
+    if (found.is_guess && guessed > limit / 2) continue;
     const bool keeps = !found.is_guess || guessed <= limit / kShareOfLimit;
     if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object, keeps);
     for (const Part* page : found.pages) reads_.add(*found.shard, *page);
