@@ -90,7 +90,7 @@ inline RankRange rank_range(int64_t start, int64_t stop, uint64_t size) {
   return {static_cast<uint64_t>(start), static_cast<uint64_t>(std::min(stop, count - 1)) + 1};
 }
 
-// The same for the bytes or bits of a string, where a `stop` before the first stands for the first.
+// A range of the bytes or bits of a string. A `stop` before the first place stands for that place.
 inline RankRange string_range(int64_t start, int64_t stop, uint64_t size) {
   return rank_range(start, std::max(stop, -static_cast<int64_t>(size)), size);
 }
