@@ -285,6 +285,48 @@ TEST_CASE("stream: random changes against a map, and the same out of its RDB for
   }
 }
 
+TEST_CASE("stream: idle entries come in the order that a look at all pending entries gives") {
+  SeededRandom random(5);
+  Stream stream;
+  StreamGroup& group = *stream.make_group("g");
+  const std::string_view owners[] = {"a", "b", "c", kStreamNobodyOf02, kStreamNobody};
+  int64_t now_ms = 1000;
+  for (int round = 0; round < 12; ++round, now_ms += 100) {
+    for (int i = 0; i < 4000; ++i) {
+      const StreamId id{random.below(15'000), 0};
+      const auto ago_ms = static_cast<int64_t>(random.below(i % 50 == 0 ? 1001 : 100));
+      Stream::assign(group, *Stream::make_consumer(group, owners[random.below(5)]), id,
+                     i % 99 == 0 ? 0 : now_ms - ago_ms, 1);
+      if (i % 4 == 0) Stream::acknowledge(group, {random.below(15'000), 0});
+    }
+    if (round == 7) Stream::drop_consumer(group, "b");
+    const auto min_idle_ms = static_cast<int64_t>(round == 11 ? 0 : random.below(400));
+    std::map<ClaimPlace, StreamId> idle;
+    int64_t next_ms = INT64_MAX;
+    for (auto at = group.pending.first(); at; at.next()) {
+      const StreamPending& entry = at.value();
+      const bool owned = !was_released(entry.consumer->first, entry.delivered_ms);
+      if (now_ms - entry.since_ms() >= min_idle_ms) {
+        idle[{owned, entry.delivered_ms, at.id()}] = at.id();
+      } else {
+        next_ms = std::min(next_ms, entry.since_ms());
+      }
+    }
+    const size_t wanted = round % 2 == 0 ? 10 : SIZE_MAX;
+    std::vector<StreamId> expected, visited;
+    for (const auto& [place, id] : idle) {
+      if (expected.size() < wanted) expected.push_back(id);
+    }
+    const int64_t since_ms = group.visit_idle(now_ms, min_idle_ms, [&](const StreamId& id) {
+      visited.push_back(id);
+      return visited.size() < wanted;
+    });
+    CHECK(visited == expected);
+    CHECK(since_ms <= next_ms);
+    if (round == 0) CHECK(group.claim_order->places.size() <= 4096);
+  }
+}
+
 TEST_CASE("stream: the oldest blocks go until it has no more than so many bytes") {
   CollectionLimits limits;
   limits.stream_node_max_entries = 2;

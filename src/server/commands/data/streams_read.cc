@@ -31,7 +31,7 @@ struct ReadStream {
   KeyRef key;
   StreamId after;
   bool fresh = false;  // ">"
-  // With CLAIM: the earliest delivery that is not long enough ago, or now if there is none.
+  // With CLAIM: no entry that may become idle was delivered earlier.
   int64_t next_idle_since_ms = 0;
 };
 
@@ -210,51 +210,32 @@ uint64_t read_fresh(CommandContext& c, const ReadOptions& options, const FoundGr
   return replied;
 }
 
-struct IdleEntry {
-  bool owned;
-  int64_t delivered_ms;
-  StreamId id;
-  const StreamPending* pending;
-  auto operator<=>(const IdleEntry&) const = default;  // NOLINT(modernize-use-nullptr)
-};
-
-// What has been pending for long enough: released entries in their turns, and then the others,
-// whoever has them, the longest first.
-std::vector<IdleEntry> find_idle(const CommandContext& c, const ReadOptions& options,
-                                 const FoundGroup& found, ReadStream& read) {
-  std::vector<IdleEntry> heap, idle;
+std::vector<StreamId> find_idle(const CommandContext& c, const ReadOptions& options,
+                                const FoundGroup& found, ReadStream& read) {
+  std::vector<StreamId> idle;
   if (options.min_idle_ms < 0) return idle;
-  read.next_idle_since_ms = c.now_ms;
-  for (auto at = found.group->pending.first(); at; at.next()) {
-    const StreamPending& pending = at.value();
-    if (c.now_ms - pending.since_ms() < options.min_idle_ms) {
-      read.next_idle_since_ms = std::min(read.next_idle_since_ms, pending.since_ms());
-      continue;
-    }
-    const bool owned = !was_released(pending.consumer->first, pending.delivered_ms);
-    heap.push_back({owned, pending.delivered_ms, at.id(), &pending});
-  }
-  // Only those whose turn it is are looked up in the stream, because their pages may be cold.
-  std::ranges::make_heap(heap, std::greater());
-  for (; !heap.empty() && (options.count == 0 || idle.size() < options.count); heap.pop_back()) {
-    std::ranges::pop_heap(heap, std::greater());
-    if (found.stream->contains(heap.back().id)) idle.push_back(heap.back());
-  }
+  const auto take = [&](const StreamId& id) {
+    if (found.stream->contains(id)) idle.push_back(id);
+    return options.count == 0 || idle.size() < options.count;
+  };
+  read.next_idle_since_ms =
+      std::min(c.now_ms, found.group->visit_idle(c.now_ms, options.min_idle_ms, take));
   return idle;
 }
 
 // Replies them, and hands them to the consumer.
 void claim_idle(CommandContext& c, FoundGroup& found, std::string_view consumer,
-                const std::vector<IdleEntry>& idle) {
+                const std::vector<StreamId>& idle) {
   if (idle.empty()) return;
   std::vector<ClaimedEntry> claimed;
-  for (const IdleEntry& each : idle) {
-    StreamIterator entry(*found.stream, each.id, each.id);
+  for (const StreamId& id : idle) {
+    const StreamPending& pending = *found.group->pending.find(id);
+    StreamIterator entry(*found.stream, id, id);
     entry.next();
     reply_entry(c.reply, entry, 4);
-    c.reply.integer(c.now_ms - each.pending->since_ms());
-    c.reply.integer(static_cast<int64_t>(each.pending->deliveries));
-    claimed.push_back({each.id, StreamPending::next_count(each.pending->deliveries)});
+    c.reply.integer(c.now_ms - pending.since_ms());
+    c.reply.integer(static_cast<int64_t>(pending.deliveries));
+    claimed.push_back({id, StreamPending::next_count(pending.deliveries)});
   }
   emit_claim(c, found.key, found.name, {consumer, c.now_ms, true, c.now_ms}, claimed);
   found.find(c.find_write(found.key));
@@ -296,7 +277,7 @@ bool read_for_group(CommandContext& c, const ReadOptions& options, ReadStream& r
     read_history(c, options, found, consumer, read.after);
     return true;
   }
-  const std::vector<IdleEntry> idle = find_idle(c, options, found, read);
+  const std::vector<StreamId> idle = find_idle(c, options, found, read);
   if (idle.empty() && !has_fresh(found)) return false;
   begin_stream(c, read);
   const ReplyWriter::Late entries = c.reply.late();

@@ -283,6 +283,9 @@ size_t Stream::memory() const {
     total += sizeof(StreamGroups::value_type) + kNode + group.pending.memory();
     total += group.pending.size() * sizeof(StreamId);  // the consumers' part
     total += group.consumers.size() * (sizeof(StreamConsumers::value_type) + kNode);
+    if (group.claim_order != nullptr) {
+      total += group.claim_order->places.size() * (sizeof(ClaimPlace) + kNode);
+    }
     if (group.tags != nullptr) {
       total += group.tags->ids.size() * (sizeof(StreamTag) + sizeof(StreamId) + kNode);
     }

@@ -26,6 +26,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -82,12 +83,29 @@ struct StreamPending {
   }
 };
 
+// A pending entry's place in the order of XREADGROUP CLAIM: released entries in their turns, and
+// then the others, the longest pending first.
+struct ClaimPlace {
+  bool owned = false;
+  int64_t delivered_ms = INT64_MIN;
+  StreamId id = {};
+
+  auto operator<=>(const ClaimPlace&) const = default;  // NOLINT(modernize-use-nullptr)
+};
+
+// The beginning of that order, which spares most claims a look at all pending entries.
+struct ClaimOrder {
+  std::set<ClaimPlace> places;  // of all pending entries before `end`
+  ClaimPlace end;
+};
+
 struct StreamGroup {
   StreamId last_id;                     // the last one that was handed out
   int64_t entries_read = kUnknownRead;  // how many were, of all ever added; or unknown
   IdTree<StreamPending> pending;
   StreamConsumers consumers;
-  std::unique_ptr<StreamTags> tags;  // of the producers only
+  std::unique_ptr<StreamTags> tags;                 // of the producers only
+  mutable std::unique_ptr<ClaimOrder> claim_order;  // null until visit_idle() is called
 
   static constexpr int64_t kUnknownRead = -1;
 
@@ -95,9 +113,13 @@ struct StreamGroup {
   const StreamConsumers::value_type* consumer(std::string_view name) const;
   // The ids of a consumer in ascending order, but those of kStreamNobody in their turns.
   std::vector<StreamId> ids_of(const StreamConsumers::value_type& owner) const;
-  // Keep the tags as what is pending.
-  void add_tag(const StreamId& id, const StreamPending& entry);
-  void drop_tag(const StreamId& id, const StreamPending& entry);
+  // Visits the entries that have been pending for long enough, in the order of ClaimPlace, until
+  // `visit` returns false. No other entry has been pending since before the time that it returns.
+  int64_t visit_idle(int64_t now_ms, int64_t min_idle_ms,
+                     const std::function<bool(const StreamId&)>& visit) const;
+  // These keep `tags` and `claim_order` in step with `pending`.
+  void index(const StreamId& id, const StreamPending& entry);
+  void unindex(const StreamId& id, const StreamPending& entry);
 };
 using StreamGroups = std::map<std::string, StreamGroup, std::less<>>;
 

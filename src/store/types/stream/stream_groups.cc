@@ -2,11 +2,44 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/assert.h"
 #include "base/codec.h"
 #include "base/sha.h"
 #include "store/types/stream/stream.h"
 
 namespace holdfast {
+namespace {
+
+ClaimPlace claim_place(const StreamId& id, const StreamPending& entry) {
+  return {!was_released(entry.consumer->first, entry.delivered_ms), entry.delivered_ms, id};
+}
+
+// Moves the end of the order on. Entries that are delivered after `now_ms` stay behind it, so they
+// cost nothing until it is their turn.
+void extend_order(const StreamGroup& group, int64_t now_ms) {
+  constexpr size_t kLeastPlaces = 4096;
+  ClaimOrder& order = *group.claim_order;
+  const size_t wanted = std::max(kLeastPlaces, order.places.size());
+  ClaimPlace end{true, now_ms + 1};
+  std::vector<ClaimPlace> found;
+  const auto cut = [&] {
+    if (found.size() <= wanted) return;
+    std::ranges::nth_element(found, found.begin() + static_cast<ptrdiff_t>(wanted));
+    end = found[wanted];
+    found.resize(wanted);
+  };
+  for (auto at = group.pending.first(); at; at.next()) {
+    const ClaimPlace place = claim_place(at.id(), at.value());
+    if (place >= order.end && place < end) found.push_back(place);
+    if (found.size() == 2 * wanted) cut();
+  }
+  cut();
+  HF_ASSERT(end > order.end);
+  order.places.insert(found.begin(), found.end());
+  order.end = end;
+}
+
+}  // namespace
 
 const StreamConsumers::value_type* StreamGroup::consumer(std::string_view name) const {
   const auto at = consumers.find(name);
@@ -26,12 +59,34 @@ std::vector<StreamId> StreamGroup::ids_of(const StreamConsumers::value_type& own
   return ids;
 }
 
-void StreamGroup::add_tag(const StreamId& id, const StreamPending& entry) {
+int64_t StreamGroup::visit_idle(int64_t now_ms, int64_t min_idle_ms,
+                                const std::function<bool(const StreamId&)>& visit) const {
+  HF_ASSERT(min_idle_ms >= 0);
+  if (claim_order == nullptr) claim_order = std::make_unique<ClaimOrder>();
+  const std::set<ClaimPlace>& places = claim_order->places;
+  for (auto at = places.begin();;) {
+    const ClaimPlace place = at == places.end() ? claim_order->end : *at;
+    const int64_t since_ms = place.owned ? place.delivered_ms : 0;
+    if (now_ms - since_ms < min_idle_ms) return since_ms;
+    if (at == places.end()) {
+      extend_order(*this, now_ms);
+      at = places.lower_bound(place);
+    } else if (!visit(at++->id)) {
+      return since_ms;
+    }
+  }
+}
+
+void StreamGroup::index(const StreamId& id, const StreamPending& entry) {
+  if (claim_order != nullptr && claim_place(id, entry) < claim_order->end) {
+    claim_order->places.insert(claim_place(id, entry));
+  }
   if (tags == nullptr) return;
   tags->ids[{static_cast<uint64_t>(entry.delivered_ms), entry.deliveries}] = id;
 }
 
-void StreamGroup::drop_tag(const StreamId& id, const StreamPending& entry) {
+void StreamGroup::unindex(const StreamId& id, const StreamPending& entry) {
+  if (claim_order != nullptr) claim_order->places.erase(claim_place(id, entry));
   if (tags == nullptr) return;
   const auto at = tags->ids.find({static_cast<uint64_t>(entry.delivered_ms), entry.deliveries});
   if (at != tags->ids.end() && at->second == id) tags->ids.erase(at);
@@ -84,7 +139,7 @@ void Stream::drop_consumer(StreamGroup& group, std::string_view name) {
   const auto at = group.consumers.find(name);
   if (at == group.consumers.end()) return;
   for (auto id = at->second.pending.first(); id; id.next()) {
-    group.drop_tag(id.id(), *group.pending.find(id.id()));
+    group.unindex(id.id(), *group.pending.find(id.id()));
     group.pending.erase(id.id());
   }
   group.consumers.erase(at);
@@ -95,16 +150,15 @@ void Stream::assign(StreamGroup& group, StreamConsumers::value_type& consumer, c
   consumer.second.latest_delivery_ms = std::max(consumer.second.latest_delivery_ms, delivered_ms);
   const auto [pending, added] = group.pending.insert(id, {delivered_ms, deliveries, &consumer});
   if (added) {
-    group.add_tag(id, *pending);
+    group.index(id, *pending);
     if (group.tags != nullptr) ++group.entries_read;
   } else {
-    group.drop_tag(id, *pending);
-    pending->delivered_ms = delivered_ms;
-    pending->deliveries = deliveries;
-    group.add_tag(id, *pending);
-    if (pending->consumer == &consumer) return;
-    pending->consumer->second.pending.erase(id);
-    pending->consumer = &consumer;
+    group.unindex(id, *pending);
+    auto* const before = pending->consumer;
+    *pending = {delivered_ms, deliveries, &consumer};
+    group.index(id, *pending);
+    if (before == &consumer) return;
+    before->second.pending.erase(id);
   }
   consumer.second.pending.insert(id, {});
 }
@@ -112,7 +166,7 @@ void Stream::assign(StreamGroup& group, StreamConsumers::value_type& consumer, c
 void Stream::acknowledge(StreamGroup& group, const StreamId& id) {
   const StreamPending* pending = group.pending.find(id);
   if (pending == nullptr) return;
-  group.drop_tag(id, *pending);
+  group.unindex(id, *pending);
   pending->consumer->second.pending.erase(id);  // X3
   group.pending.erase(id);
 }

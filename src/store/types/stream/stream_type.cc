@@ -224,7 +224,7 @@ bool take_pending(Reader& in, StreamGroup* group, uint64_t count) {
     StreamPending pending{take_time(in), 0, nullptr};
     if (!take_rdb_length(in, &pending.deliveries)) return false;
     if (!group->pending.insert(id, pending).second) return false;
-    group->add_tag(id, pending);
+    group->index(id, pending);
   }
   return true;
 }
