@@ -37,6 +37,10 @@ class ReplyWriter {
   void null_array();              // a missing list (RESP2 tells the two apart)
   void array(uint64_t count) { number('*', static_cast<int64_t>(count)); }
   void map(uint64_t pairs);
+  void bulks(const auto& strings) {  // as an array
+    array(std::size(strings));
+    for (const auto& string : strings) bulk(string);
+  }
   void set(uint64_t count) { number(resp3() ? '~' : '*', static_cast<int64_t>(count)); }
   void push(uint64_t count) { number(resp3() ? '>' : '*', static_cast<int64_t>(count)); }
   // Extra information before a reply. RESP3 only: REQUIRES resp3().

@@ -74,8 +74,7 @@ void get_user(CommandContext& c) {
   c.reply.set(flags.size());
   for (const std::string_view flag : flags) c.reply.bulk(flag);
   c.reply.bulk("passwords");
-  c.reply.array(user->passwords().size());
-  for (const std::string& hash : user->passwords()) c.reply.bulk(hash);
+  c.reply.bulks(user->passwords());
   reply_selector(c, user->selectors()[0]);
   c.reply.bulk("selectors");
   c.reply.array(user->selectors().size() - 1);
@@ -109,8 +108,7 @@ void acl_save(CommandContext& c) {
 void categories(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);
   if (c.argc() == 2) {
-    c.reply.array(AclCommands::categories().size());
-    for (const std::string_view name : AclCommands::categories()) c.reply.bulk(name);
+    c.reply.bulks(AclCommands::categories());
     return;
   }
   const AclCommands commands(c.client.clients().commands());

@@ -58,8 +58,7 @@ std::optional<Listed> listed_shards(CommandContext& c) {
 }
 
 void reply_keys(CommandContext& c, const std::vector<std::string_view>& keys) {
-  c.reply.array(keys.size());
-  for (const std::string_view key : keys) c.reply.bulk(key);
+  c.reply.bulks(keys);
 }
 
 void dbsize_command(CommandContext& c) {

@@ -232,8 +232,7 @@ void list_command(Call& c) {
       if (listed(c, *sub)) names.push_back(sub->full_name);
     }
   }
-  c.reply.array(names.size());
-  for (const std::string_view name : names) c.reply.bulk(name);
+  c.reply.bulks(names);
 }
 
 // The keys of the command line in the arguments; false when an error was replied.

@@ -40,8 +40,7 @@ void reply_log(CommandContext& c, const CommandLog& log, int64_t count) {
     c.reply.integer(static_cast<int64_t>(entry.id));
     c.reply.integer(entry.wall_seconds);
     c.reply.integer(entry.amount);
-    c.reply.array(entry.args.size());
-    for (const std::string& arg : entry.args) c.reply.bulk(arg);
+    c.reply.bulks(entry.args);
     c.reply.bulk(entry.client_address);
     c.reply.bulk(entry.client_name);
   }

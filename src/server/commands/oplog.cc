@@ -30,8 +30,7 @@ void reply_entry(ReplyWriter& reply, const EntryText& entry) {
   facts.number("bytes", entry.header.length);
   facts.number("effect_count", entry.header.effects);
   reply.bulk("effects");
-  reply.array(entry.effects.size());
-  for (const std::string& effect : entry.effects) reply.bulk(effect);
+  reply.bulks(entry.effects);
 }
 
 // False, and the reason is replied.

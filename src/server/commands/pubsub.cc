@@ -74,8 +74,7 @@ void reply_channels(CommandContext& c, SubscriptionKind kind) {
   for (const auto& [name, channel] : c.server.front().pubsub().channels(kind)) {
     if (c.argc() == 2 || glob_match(c.args[2], name)) names.push_back(name);
   }
-  c.reply.array(names.size());
-  for (const std::string_view name : names) c.reply.bulk(name);
+  c.reply.bulks(names);
 }
 
 // A gateway adds up what the primaries say, so only one of them counts who listens at all.

@@ -126,8 +126,7 @@ void reply_change(CommandContext& c, const WhyChange& change) {
     trace_facts(c.reply, facts, write, group, 0);
   }
   facts.name("effects");
-  c.reply.array(change.effects.size());
-  for (const std::string& effect : change.effects) c.reply.bulk(effect);
+  c.reply.bulks(change.effects);
   facts.end();
 }
 

@@ -156,8 +156,7 @@ void get_keys_in_slot(CommandContext& c) {
     });
     c.observe_database(*shard, c.db());
   }
-  c.reply.array(keys.size());
-  for (const std::string_view key : keys) c.reply.bulk(key);
+  c.reply.bulks(keys);
 }
 
 void links(CommandContext& c) {

@@ -51,8 +51,7 @@ void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
     facts.end();
   }
   reply.bulk("notes");
-  reply.array(status.notes.size());
-  for (const std::string& note : status.notes) reply.bulk(note);
+  reply.bulks(status.notes);
   Facts{reply}.number("has_preferred_nodes", status.has_preferred_nodes ? 1 : 0);
 }
 

@@ -121,8 +121,7 @@ void reply_index_definition(ReplyWriter& reply, const search::Definition& index)
   reply.simple("key_type");
   reply.simple(index.on == ObjectType::kHash ? "HASH" : "JSON");
   reply.simple("prefixes");
-  reply.array(index.prefixes.size());
-  for (const std::string& prefix : index.prefixes) reply.bulk(prefix);
+  reply.bulks(index.prefixes);
   labelled_real(reply, "default_score", index.score);
   labelled_text(reply, "default_language", index.language);
   reply.simple("attributes");
@@ -265,8 +264,7 @@ void reply_index_info(ReplyWriter& reply, std::string_view name, const search::I
                 {"index_total", cursors.of_index}});
   if (index.stop_words) {
     reply.simple("stopwords_list");
-    reply.array(index.stop_words->size());
-    for (const std::string& word : *index.stop_words) reply.bulk(word);
+    reply.bulks(*index.stop_words);
   }
   labelled_real(reply, "total_index_memory_sz_mb", static_cast<double>(facts.bytes) / (1 << 20));
   for (const char* label :
