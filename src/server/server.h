@@ -184,7 +184,6 @@ class Server {
 
   // All entries of this turn. Once a turn.
   Dependency entries_of_turn();
-  void confirm_later(Shard& shard, const Session& session);
   void confirm_reads();
   void turn_end();
   void listen_to(Shard& shard);

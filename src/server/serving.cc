@@ -19,32 +19,20 @@ namespace holdfast {
 // `request_end`: in the session's buffer.
 bool Server::waits_for_lease(const Session& session, const Command& command, const Route& route,
                              size_t request_end) {
-  const auto in_doubt = [&session, request_end](const Shard& shard) {
-    return shard.serves() && !shard.lease_valid() && !session.is_confirmed(shard, request_end);
-  };
   if (mutant(Mutant::kServeWithoutLease)) return false;
-  if (route.shard != nullptr) {
-    if (route.shard->replica()->core().alone() || !route.shard->serves()) return false;
-    if (!needs_data(session.effective_flags(command), command)) return false;
-    if (!in_doubt(*route.shard)) return false;
-    confirm_later(*route.shard, session);
+  const auto confirms = [&](Shard* shard) {
+    if (shard->replica()->core().alone() || !shard->serves() ||
+        !needs_data(session.effective_flags(command), command) || shard->lease_valid() ||
+        session.is_confirmed(*shard, request_end)) {
+      return false;
+    }
+    auto found = std::ranges::find(to_confirm_, shard, &Unconfirmed::shard);
+    if (found == to_confirm_.end()) found = to_confirm_.insert(found, {shard, {}});
+    found->sessions.push_back(session.id());
     return true;
-  }
-  if (route.slot != Route::kNoSlot) return false;  // it is not here
-  if (!needs_data(session.effective_flags(command), command)) return false;
-  bool waits = false;
-  for (Shard* shard : shards_.all()) {
-    if (!in_doubt(*shard)) continue;
-    confirm_later(*shard, session);
-    waits = true;
-  }
-  return waits;
-}
-
-void Server::confirm_later(Shard& shard, const Session& session) {
-  auto found = std::ranges::find(to_confirm_, &shard, &Unconfirmed::shard);
-  if (found == to_confirm_.end()) found = to_confirm_.insert(found, {&shard, {}});
-  found->sessions.push_back(session.id());
+  };
+  if (route.shard != nullptr) return confirms(route.shard);
+  return route.slot == Route::kNoSlot && std::ranges::count_if(shards_.all(), confirms) > 0;
 }
 
 // All that came in this turn are confirmed by one round of the shard's members. They go on when it
