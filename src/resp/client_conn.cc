@@ -281,8 +281,15 @@ void ClientConn::flush() {
   for (uint64_t written = 0; !full;) {
     const size_t count = output.gather(parts, kWriteBytes, owners);
     if (count == 0) break;
-    const IoResult result = conn_->write_shared({parts, count}, {owners, count});
-    if (result.kind == IoResult::kClosed) return close_now(kClosedByClient);
+    IoResult result = conn_->write_shared({parts, count}, {owners, count});
+    if (result.kind == IoResult::kClosed) {
+      if (buffer_.empty() || all_answered() || paused || waits_for_others()) {
+        return close_now(kClosedByClient);
+      }
+      // Requests that have arrived still run, as they would have if none had had to wait.
+      result.bytes = 0;
+      for (size_t i = 0; i < count; ++i) result.bytes += parts[i].iov_len;
+    }
     full = result.kind == IoResult::kWouldBlock;
     if (full) break;
     last_active_ms_ = read_ms_ = clients_.clock().wall_ms();
