@@ -19,10 +19,6 @@
 namespace holdfast {
 namespace {
 
-bool may_start_over(const NodeRequest& request) {
-  return request.preparation == nullptr || request.preparation->may_start_over();
-}
-
 // Whether an earlier run of the command's script or transaction has come this far.
 bool was_counted(const CommandContext& context) {
   NodeRequest& request = context.origin.request;
@@ -163,7 +159,8 @@ void Executor::take_back(CommandContext& context) {
 void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {
   PartStore& parts = context.keyspace().parts();
   NodeRequest& request = context.origin.request;
-  parts.defer_reads(request.nesting.meets_pages = may_start_over(request));
+  request.nesting.meets_pages = !request.preparation || request.preparation->may_start_over();
+  parts.defer_reads(request.nesting.meets_pages);
   run(context, clock_ns);
   parts.defer_reads(request.nesting.meets_pages = false);
 }
@@ -313,13 +310,11 @@ void Executor::prepare_or_run(CommandContext& nested, int64_t* clock_ns) {
     return run(nested, clock_ns);
   }
   CallOrigin& origin = nested.origin;
-  const int db = nested.client.settings.db;
   Needs needs(shards_, Needs::Caller::kTransactionOrScript);
-  needs.add(command, nested.args, db);
+  needs.add(command, nested.args, nested.client.settings.db);
   const bool lacks = !needs.empty() && !origin.preparation().serves(needs);
   if (!origin.request.nesting.may_prepare || !rollback_.can_undo()) return run(nested, clock_ns);
-  if (lacks && nested.in_script() && may_start_over(origin.request) &&
-      origin.preparation().meet(command, nested.args, db)) {
+  if (lacks && nested.in_script() && origin.preparation().meet(command, needs)) {
     rollback_.insist();
     return nested.start_over(CommandContext::Restart::kPrepared);
   }

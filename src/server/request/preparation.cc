@@ -53,12 +53,11 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
 
 // Values that may never be used are kept only within the share, and read only as far as they fit.
 void Preparation::fetch(const Needs& needs) {
-  const uint64_t limit = memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX;
   uint64_t guessed = 0;
   for (const Needs::Found& found : needs.cold) {
     if (found.is_guess) guessed += bytes_of_value(*found.object);
-    if (found.is_guess && guessed > limit / 2) continue;
-    const bool keeps = !found.is_guess || guessed <= limit / kShareOfLimit;
+    if (found.is_guess && guessed > limit() / 2) continue;
+    const bool keeps = !found.is_guess || guessed <= limit() / kShareOfLimit;
     if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object, keeps);
     for (const Part* page : found.pages) reads_.add(*found.shard, *page);
   }
@@ -155,12 +154,19 @@ bool Preparation::serves(const Needs& needs) const {
   return has_all;
 }
 
-bool Preparation::meet(const Command& command, std::span<const std::string_view> args, int db) {
-  Met met{&command, {args.begin(), args.end()}, db};
-  if (std::ranges::find(met_, met) != met_.end()) return false;
-  met_.push_back(std::move(met));
-  start_over();
-  return true;
+// Values that do not fit together would be read again for each start.
+bool Preparation::meet(const Command& command, const Needs& needs) {
+  constexpr uint64_t kBytesOfRead = 128 << 10;  // They take as long as one more read.
+  if (!met_.insert({{needs.args.begin(), needs.args.end()}, needs.db, &command}).second) {
+    return false;
+  }
+  met_bytes_ += needs.cold_bytes;
+  if (!may_start_over() && met_bytes_ > limit() / 2) return false;
+  const uint64_t reads = std::max<uint64_t>(needs.cold.size(), 1) + needs.cold_bytes / kBytesOfRead;
+  const bool starts_over = reads > reads_left_;
+  reads_left_ -= starts_over ? 0 : reads;
+  if (starts_over) start_over();
+  return starts_over;
 }
 
 void Preparation::meet(ValuesAreCold values) {
@@ -169,6 +175,7 @@ void Preparation::meet(ValuesAreCold values) {
 }
 
 void Preparation::meet(Shard& shard, const Part& page) {
+  HF_ASSERT(may_start_over());
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
   for (const Part* each : shard.keyspace().parts().cold_pages_around(page, neighbours)) {
     reads_.add(shard, *each);
@@ -176,9 +183,10 @@ void Preparation::meet(Shard& shard, const Part& page) {
   start_over();
 }
 
+// The reads grow by a share too, so that all runs together cost a bounded multiple of the last.
 void Preparation::start_over() {
-  HF_ASSERT(may_start_over());
-  ++starts_;
+  if (++starts_ >= kMaxStarts) reads_per_run_ += 1 + reads_per_run_ / 64;
+  reads_left_ = reads_per_run_;
   asked_ = kUnasked;
   wake_after(0);
 }

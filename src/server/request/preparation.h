@@ -7,7 +7,8 @@
 //
 // Some needs show only while a request runs: the commands of a script, the pages that a handler
 // walks into, and the keys that it computes. The request is then undone, prepared for them, and
-// started over.
+// started over. A script that goes on meeting cold values reads a few more of them on the spot in
+// each run, so that it ends soon, and no run holds up the others for long.
 //
 // Requests that read much stand in a line. The first may read any amount, and the others share a
 // sixteenth of memory.limit. So a burst of them takes little more memory than one. A script that
@@ -21,6 +22,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -62,8 +64,9 @@ class Preparation final : public BranchPreparation {
   bool may_start_over() const { return starts_ < kMaxStarts; }
   // Lets the command of these needs use the searches that were made for it. False: it lacks more.
   bool serves(const Needs& needs) const;
-  // The request starts over for this command of a script. False: it has tried that already.
-  bool meet(const Command& command, std::span<const std::string_view> args, int db);
+  // The request starts over for these needs of a script's command. False: they are to be read on
+  // the spot.
+  bool meet(const Command& command, const Needs& needs);
   // The request starts over for this page. Each start brings four times as many as the last.
   void meet(Shard& shard, const Part& page);
   void meet(ValuesAreCold values);
@@ -75,13 +78,14 @@ class Preparation final : public BranchPreparation {
   static constexpr size_t kUnasked = SIZE_MAX;
 
   struct Met {
-    const Command* command;
     std::vector<std::string> words;
     int db;
-    bool operator==(const Met&) const = default;
+    const Command* command;
+    auto operator<=>(const Met&) const = default;  // NOLINT(modernize-use-nullptr)
   };
 
   void start_over();
+  uint64_t limit() const { return memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX; }
   bool has_turn(uint64_t bytes);
   void give_turns();
   void fetch(const Needs& needs);
@@ -99,7 +103,9 @@ class Preparation final : public BranchPreparation {
   uint64_t line_bytes_ = 0;  // for which it stands in the line; 0: it does not
   bool awaits_turn_ = false, awaits_blocks_ = false;
   int starts_ = 0;
-  std::vector<Met> met_;
+  uint64_t reads_per_run_ = 0, reads_left_ = 0;  // that a script may make on the spot
+  std::set<Met> met_;
+  uint64_t met_bytes_ = 0;
   ValuesAreCold met_values_;  // until they are asked for
   std::vector<std::unique_ptr<ListSearch>> searches_;
   Lifetime lifetime_;

@@ -97,12 +97,25 @@ TEST_CASE("preparation: subscribers, monitors and INFO see a script that starts 
   }
 }
 
-TEST_CASE("preparation: a script that meets one cold value after another still ends") {
-  ColdServer f;
+TEST_CASE("preparation: a script that meets one cold value after another reads few at a time") {
+  DiskServer f;
+  f.run({"DEBUG", "POPULATE", "1000", "v", "100"});
+  f.save();
+  const auto cool = [&f] { f.shard().cold_values().cool(UINT64_MAX, 1'000'000); };
+  cool();
+  REQUIRE(f.keyspace().cold().count() == 1000);
+  uint64_t before = 0, most_in_turn = 0;
+  const auto hook = f.reactor().add_hook([&] {
+    const uint64_t reads = f.shard().cold_values().stats().waited;
+    most_in_turn = std::max(most_in_turn, reads - std::exchange(before, reads));
+  });
   const std::string script =
-      "local n = 0 for i = 0, 19 do n = n + #redis.call('GET', i) end return n";
-  CHECK(f.run({"EVAL", script, "0"}) == ":2030\r\n");
-  CHECK(f.reads_on_the_spot() == kValues - 5);
+      "redis.call('INCR', 'runs') local n = 0 "
+      "for i = 0, 999 do n = n + #redis.call('GET', 'v:' .. i) end return n";
+  CHECK(f.run({"EVAL", script, "0"}) == ":100000\r\n");
+  f.reactor().remove_hook(hook);
+  CHECK(most_in_turn <= 50);
+  CHECK(f.run({"GET", "runs"}) == bulk("1"));
 }
 
 TEST_CASE("preparation: a sort in a transaction or script has the values of its patterns read") {
@@ -177,6 +190,19 @@ TEST_CASE("preparation: workers that meet the same cold job take turns") {
   for (const auto& worker : workers) jobs.insert(worker->received(100));
   for (int i = 0; i < kValues; ++i) CHECK(jobs.contains(bulk(job(i))));
   CHECK(f.reads_on_the_spot() == 0);
+}
+
+TEST_CASE("preparation: the requests of a client that has left without reading still run") {
+  ColdServer f;
+  auto leaver = f.connect();
+  for (int i = 0; i < kValues; ++i) {
+    leaver->send({"EVAL", "redis.call('GET', redis.call('INCR', 'done') - 1)", "0"});
+  }
+  f.advance_ms(3);
+  leaver.reset();
+  f.advance_ms(1000);
+  CHECK(f.run({"GET", "done"}) == bulk(std::to_string(kValues)));
+  CHECK(f.run({"INFO", "clients"}).find("connected_clients:2\r") != std::string::npos);
 }
 
 TEST_CASE("preparation: a request that is refused reads nothing") {
