@@ -173,6 +173,32 @@ class RecordOwner {
   virtual void visit(const RecordKey& record, std::string_view image) = 0;
 };
 
+// Reads many records in the order of the device, and in large pieces. A record can be read from
+// add() on, even if it is replaced meanwhile.
+class RecordSweep {
+ public:
+  virtual ~RecordSweep() = default;
+  // False: the record is better read by itself.
+  virtual bool takes(RecordRef ref) const = 0;
+  // REQUIRES: takes() it; ready() was not called yet.
+  virtual void add(RecordRef ref) = 0;
+  virtual bool at_end() const = 0;
+  // Whether the next record has been read. Asks the device for more. REQUIRES: !at_end().
+  virtual bool ready() = 0;
+  // Gives the next record, whose views live until the next call. kNoSpace: the device is full, and
+  // has taken the record's place back. After any other error `record` has only its ref, which no
+  // other record gets while the sweep lives. REQUIRES: ready().
+  virtual Status next(RecordKey* record, std::string_view* image) = 0;
+  // Goes on to the record behind that one.
+  virtual void pop() = 0;
+};
+
+// The entries of a shard that were retired (Engine::retire_prefix), and are not released yet.
+struct RetiredLog {
+  uint64_t bytes = 0;
+  bool in_the_way = false;  // They have to be released or moved, or writes will soon wait.
+};
+
 // What a store may give up that others have, where open() refused it for damage.
 enum class Salvage : uint8_t {
   kCutLog,  // the log from the damage on
@@ -230,6 +256,14 @@ class Engine {
   // Entries up to `seq` are no longer needed. REQUIRES: a finished checkpoint covers them (E5).
   virtual void release_prefix(ShardId shard, Seq seq, Done done) = 0;
 
+  // Entries up to `seq` are needed only by those who read them. They may then count for
+  // retired_log() instead of log_bytes(), and a restart may lose them. REQUIRES: as above.
+  virtual void retire_prefix(ShardId, Seq) {}
+  virtual RetiredLog retired_log(ShardId) const { return {}; }
+  // Has the retired entries moved out of the log's way, in the background. False: there is no room
+  // for them, or they have outgrown the data.
+  virtual bool move_retired_log(ShardId) { return false; }
+
   virtual void save_hard_state(ShardId shard, const HardState& state, Done done) = 0;
 
   // One slice of a running checkpoint. The bytes are copied before the call returns. `done` gives
@@ -265,6 +299,10 @@ class Engine {
   // The same without waiting; `done` runs on the reactor. Records are found by ref.
   using RecordRead = std::function<void(Result<std::string> image)>;
   virtual void fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done);
+  // `arrived` is called when RecordSweep::ready() may have become true. Null: there can be none.
+  virtual std::unique_ptr<RecordSweep> begin_sweep(const std::function<void()>& /*arrived*/) {
+    return nullptr;
+  }
   // The record is on stable media and named by a finished checkpoint: its owner may forget what it
   // holds. Cheap. Engines that find records by key say no.
   virtual bool on_device(RecordRef) const { return false; }

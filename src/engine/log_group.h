@@ -29,4 +29,11 @@ inline Status split_group(Seq first, Seq last, std::string_view bytes,
   return Status::corrupt("log entry " + std::to_string(last) + ": unknown bytes follow it");
 }
 
+// REQUIRES: the entries are whole.
+inline Seq count_entries(std::string_view entries) {
+  Seq count = 0;
+  for (; !entries.empty(); ++count) entries.remove_prefix(load_fixed<uint32_t>(entries.data()));
+  return count;
+}
+
 }  // namespace holdfast

@@ -44,6 +44,9 @@ class RenamedEngine final : public Engine {
   void release_prefix(ShardId, Seq seq, Done done) override {
     engine_.release_prefix(there_, seq, std::move(done));
   }
+  void retire_prefix(ShardId, Seq seq) override { engine_.retire_prefix(there_, seq); }
+  RetiredLog retired_log(ShardId) const override { return engine_.retired_log(there_); }
+  bool move_retired_log(ShardId) override { return engine_.move_retired_log(there_); }
   void save_hard_state(ShardId, const HardState& state, Done done) override {
     engine_.save_hard_state(there_, state, std::move(done));
   }
@@ -71,6 +74,9 @@ class RenamedEngine final : public Engine {
   }
   void fetch_record(ShardId, const RecordKey& key, const RecordRead& done) override {
     engine_.fetch_record(there_, key, done);
+  }
+  std::unique_ptr<RecordSweep> begin_sweep(const std::function<void()>& arrived) override {
+    return engine_.begin_sweep(arrived);
   }
   bool on_device(RecordRef ref) const override { return engine_.on_device(ref); }
   Status visit_records(ShardId, const RecordVisitor& visit) override {

@@ -79,8 +79,7 @@ void Checkpoint::forget_slice() {
 }
 
 size_t Checkpoint::memory() const {
-  size_t total = parts_.memory() + (bytes_.empty() ? 0 : bytes_.capacity());
-  total += start_.state.size();
+  size_t total = start_.state.size() + (bytes_.empty() ? 0 : bytes_.capacity());
   for (const std::string& part : large_image_) total += part.capacity();
   return total;
 }
@@ -157,6 +156,7 @@ void Checkpoint::next_slice() {
     begun_ = true;
     erase_flushed();
   }
+  if (writing_.empty() && parts_.write_queued()) return;
   if (writing_.empty() && !large_.empty()) {
     if (prepare_large(large_.front())) return later(&Checkpoint::next_slice);
     const Large large = std::move(large_.front());

@@ -53,6 +53,8 @@ class Checkpoint : private RecordOwner {
   void begin_tracking(Seq seq);
 
   bool running() const { return running_; }
+  // It runs, and needs nothing but time to end.
+  bool goes_on() const { return running_ && !waits_for_commit_ && !engine_.out_of_space(); }
   Seq finished_seq() const { return finished_seq_; }
   int64_t finished_wall_ms() const { return finished_wall_ms_; }
   uint64_t finished_count() const { return finished_count_; }
@@ -61,8 +63,10 @@ class Checkpoint : private RecordOwner {
   uint64_t keys_left() const { return writing_.size(); }
   // Bytes of the images that are being made.
   size_t memory() const;
-  // Bytes of the lists of changed keys.
-  size_t list_memory() const { return tracked_.memory() + writing_.memory(); }
+  // Bytes of what waits for a checkpoint: the lists of changed keys, and change logs.
+  size_t backlog_memory() const {
+    return tracked_.memory() + writing_.memory() + keyspace_.parts().unwritten_bytes();
+  }
 
   // What a checkpoint of now would keep beside the records, and up to where it can cover the log.
   // Must be set.

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "store/effects/effect.h"
+#include "store/effects/entry_replay.h"
 
 namespace holdfast {
 
@@ -64,10 +65,11 @@ Result<std::string> ColdValues::read_now(DbId db, const KeyRef& key, const Objec
   return status;
 }
 
-void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done done) {
+void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done done, Until until) {
   const RecordRef ref = object.ref();
   const auto [at, fresh] = fetches_.try_emplace(ref);
-  if (done) at->second.push_back(std::move(done));
+  if (at->second.is_damaged && until == Until::kRead) return reactor_.post(std::move(done));
+  if (done) at->second.waiters.emplace_back(std::move(done), until);
   if (!fresh) return;
   if (const PartStore::StoredHead* head = keyspace_.parts().head(ref)) {
     loading_.try_emplace(ref, db, object, *head, keyspace_.limits(),
@@ -80,16 +82,26 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
                           const Result<std::string>& image) { fetched(db, name, ref, image); }));
 }
 
-void ColdValues::peek(DbId db, const Object& object, Peeked done) {
+void ColdValues::peek(DbId db, const Object& object, const Engine::RecordRead& done) {
   HF_ASSERT(object.cold());
   ++stats_.fetched;
-  const auto was_read = [name = std::string(object.key()),
-                         done = std::move(done)](const Result<std::string>& image) {
-    const Result<RecordImage> record =
-        image.ok() ? decode_record(name, image.value()) : image.status();
-    done(record.ok() ? std::optional<std::string>(record.value().value) : std::nullopt);
-  };
-  engine_.fetch_record(shard_, place_of(db, keyspace_.key(object.key()), object), was_read);
+  engine_.fetch_record(shard_, place_of(db, keyspace_.key(object.key()), object), done);
+}
+
+// More would be forgotten again before it is used.
+bool ColdValues::Ahead::add(std::string_view entry) {
+  constexpr uint64_t kEntryBytes = 1 << 20, kValueBytes = 8 << 20;
+  Keyspace& keyspace = values_.keyspace_;
+  const uint64_t limit = keyspace.parts().limit();
+  const uint64_t most = limit == 0 ? kValueBytes : std::min(kValueBytes, limit / 16);
+  const auto has_room = [&] { return value_bytes_ < most && values_.fetching() < kMaxAhead; };
+  visit_cold_values(entry, keyspace, [&](DbId db, const Object& object) {
+    if (!has_room() || values_.is_fetching(object)) return;
+    value_bytes_ += object.cold_size().bytes;
+    values_.fetch(db, keyspace.key(object.key()), object, {});
+  });
+  entry_bytes_ += entry.size();
+  return has_room() && entry_bytes_ < kEntryBytes;
 }
 
 void ColdValues::load_later(RecordRef ref) {
@@ -127,6 +139,11 @@ void ColdValues::fetched(DbId db, const std::string& key, RecordRef ref,
   if (record.ok()) {
     keyspace_.cold().warm(db, keyspace_.key(key), ref, record.value().value);
   } else if (damaged_) {
+    Fetch& fetch = fetches_.at(ref);
+    fetch.is_damaged = true;
+    for (auto& [done, until] : fetch.waiters) {
+      if (until == Until::kRead) reactor_.post(std::exchange(done, [] {}));
+    }
     damaged_(db, key, ref, lifetime_.guard([this, ref] { arrived(ref); }));
     return;
   }
@@ -135,9 +152,9 @@ void ColdValues::fetched(DbId db, const std::string& key, RecordRef ref,
 
 void ColdValues::arrived(RecordRef ref) {
   auto node = fetches_.extract(ref);
-  if (node.mapped().empty()) return;
+  if (node.mapped().waiters.empty()) return;
   pinned_.insert(ref);
-  for (const Done& done : node.mapped()) done();
+  for (const auto& [done, until] : node.mapped().waiters) done();
   reactor_.post(lifetime_.guard([this, ref] { pinned_.erase(pinned_.find(ref)); }));
 }
 

@@ -39,6 +39,22 @@ class ColdValues {
 
   static constexpr size_t kMaxAhead = 256;  // values on their way for what does not wait for them
 
+  // How long a caller waits for a damaged value.
+  enum class Until : uint8_t { kRead, kRepaired };
+
+  // Fetches the values that the next entries of a log need, as many as should be read at a time.
+  class Ahead {
+   public:
+    explicit Ahead(ColdValues& values) : values_(values) {}
+    // False: that is enough.
+    bool add(std::string_view entry);
+    uint64_t value_bytes() const { return value_bytes_; }
+
+   private:
+    ColdValues& values_;
+    uint64_t entry_bytes_ = 0, value_bytes_ = 0;
+  };
+
   // All outlive this. An engine without refs: nothing is ever cold.
   ColdValues(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard);
   ~ColdValues();
@@ -58,11 +74,13 @@ class ColdValues {
   // be read: then Keyspace::find_value() will tell. REQUIRES: object.cold().
   // A value that `done` waits for is pinned: it stays in memory until the tasks that `done` posts
   // have run.
-  void fetch(DbId db, const KeyRef& key, const Object& object, Done done);
-  // Reads a value that is not in parts, and leaves the object cold. `done` gets nothing if that
-  // fails.
-  using Peeked = std::function<void(std::optional<std::string> value)>;
-  void peek(DbId db, const Object& object, Peeked done);
+  void fetch(DbId db, const KeyRef& key, const Object& object, Done done,
+             Until until = Until::kRepaired);
+  // Reads the image of a value that is not in parts, and leaves the object cold.
+  void peek(DbId db, const Object& object, const Engine::RecordRead& done);
+  std::unique_ptr<RecordSweep> begin_sweep(const Done& arrived) {
+    return engine_.begin_sweep(arrived);
+  }
   size_t fetching() const { return fetches_.size(); }
   bool is_fetching(const Object& object) const { return fetches_.contains(object.ref()); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
@@ -74,6 +92,10 @@ class ColdValues {
   const ColdStats& stats() const { return stats_; }
 
  private:
+  struct Fetch {
+    std::vector<std::pair<Done, Until>> waiters;
+    bool is_damaged = false;
+  };
   // A value in parts on its way into memory.
   struct Loading {
     Loading(DbId its_db, const Object& object, const PartStore::StoredHead& head,
@@ -106,7 +128,7 @@ class ColdValues {
   Damaged damaged_;
   std::function<void()> part_damaged_;
   std::unordered_map<RecordRef, Loading> loading_;
-  std::unordered_map<RecordRef, std::vector<Done>> fetches_;
+  std::unordered_map<RecordRef, Fetch> fetches_;
   std::unordered_multiset<RecordRef> pinned_;
   ColdStats stats_;
   Lifetime lifetime_;

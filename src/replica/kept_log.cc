@@ -1,8 +1,12 @@
 // See kept_log.h.
 #include "replica/kept_log.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "replica/replica.h"
 #include "replica/shard.h"
+#include "replica/snapshots/snapshots.h"
 
 namespace holdfast {
 
@@ -14,6 +18,71 @@ void KeptLog::keep(const LogReader& reader, Seq behind) {
 void KeptLog::forget(const LogReader& reader) {
   readers_.erase(&reader);
   if (readers_.empty()) shard_.replica()->step(LogFollowed{false});
+}
+
+// A member that has not answered this primary lacks at most what the last one had not committed,
+// unless it was away before.
+KeptLog::Wanted KeptLog::wanted() const {
+  constexpr int64_t kSilenceNs = 10'000'000'000;
+  const ReplicaCore& core = shard_.replica()->core();
+  const Seq base = core.tail().base().seq;
+  const int64_t now_ns = reactor_.clock().boot_ns();
+  Wanted wanted{shard_.snapshots()->log_needed(), UINT64_MAX};
+  for (const auto& [reader, behind] : readers_) {
+    wanted.by_copies = std::min(wanted.by_copies, behind);
+  }
+  for (const PeerStatus& peer : core.peer_status()) {
+    const bool follows = peer.state == "replicating" && now_ns - peer.heard_ns < kSilenceNs;
+    if (follows) wanted.by_copies = std::min(wanted.by_copies, peer.next - 1);
+    const Seq has = peer.durable == 0 ? std::min(base, led_from_) : peer.durable;
+    if (has >= base && peer.state != "snapshot" && core.role() == Role::kPrimary) {
+      wanted.by_members = std::min(wanted.by_members, has);
+    }
+  }
+  return wanted;
+}
+
+void KeptLog::retire(const LogPosition& upto) {
+  retired_ = upto;
+  look(true);
+}
+
+// Releases up to that entry, whose position may have to be read. False: no retired entry would
+// stay.
+bool KeptLog::shorten_to(Seq behind) {
+  if (behind >= retired_.seq) return false;
+  const LogTail& tail = shard_.replica()->core().tail();
+  const Result<LogPosition> at = tail.position(std::max(behind, tail.base().seq));
+  if (at.ok()) release_(at.value());
+  return true;
+}
+
+void KeptLog::look(bool at_checkpoint) {
+  constexpr int64_t kLookMs = 100;
+  Engine& engine = shard_.engine();
+  const ShardId id = shard_.id();
+  const auto fits = [&] {
+    const RetiredLog log = engine.retired_log(id);
+    return !log.in_the_way &&
+           (!at_checkpoint || log.bytes + engine.log_bytes_of(id) <= most_bytes_);
+  };
+  const auto [by_copies, by_members] = wanted();
+  const Seq by_any = std::min(by_copies, by_members);
+  const bool stays = !is_device_ && by_any < retired_.seq &&
+                     (fits() || (shorten_to(by_any) && fits()) ||
+                      (shorten_to(by_copies) && (fits() || engine.move_retired_log(id))));
+  reactor_.cancel(std::exchange(timer_, 0));
+  if (!stays) return release_(retired_);
+  timer_ = reactor_.run_after(kLookMs, [this] {
+    timer_ = 0;
+    if (!shard_.failed()) look(false);
+  });
+}
+
+void KeptLog::release_all() {
+  if (timer_ == 0) return;
+  reactor_.cancel(std::exchange(timer_, 0));
+  release_(retired_);
 }
 
 Status KeptLog::trim(Seq upto) {

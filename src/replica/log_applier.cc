@@ -17,6 +17,12 @@ uint64_t LogApplier::step_bytes() const { return host_.keyspace.limits().large_b
 
 Status LogApplier::step(LogSummary* applied, Seq upto) {
   HF_ASSERT(upto <= host_.core.committed().seq);
+  const bool lacks_memory = host_.must_wait && host_.must_wait();
+  if (lacks_memory) look_again();
+  if (lacks_memory || awaited_ > 0) {
+    received_ = 0;  // What piles up meanwhile must not make one long step.
+    return {};
+  }
   const uint64_t budget = step_bytes() + received_;
   EntryReplay replay(host_.keyspace, *applied);
   Status status;
@@ -30,11 +36,13 @@ Status LogApplier::step(LogSummary* applied, Seq upto) {
     size_t used = 0;
     visit_entries(*entries.value(), [&](const EntryHeader& header, std::string_view entry) {
       if (header.seq > upto || bytes + used >= budget) return false;
-      waits = waits_for_device(header, entry) || !has_searched(entry, replay, &status);
+      waits = waits_for_device(header, entry) || !has_its_values(header.seq, entry) ||
+              !has_its_pages(entry, replay, &status) || !has_searched(entry, replay, &status);
       if (waits) return false;
       status = replay.add(entry);
       if (search_ != nullptr && status.ok()) status = replay.flush();
       search_.reset();
+      unpin();
       used += entry.size();
       return status.ok();
     });
@@ -81,13 +89,78 @@ bool LogApplier::waits_for_device(const EntryHeader& header, std::string_view en
   if (header.seq <= host_.core.durable() || mutant(Mutant::kApplyRenameEarly)) return false;
   bool renames = false;
   visit_renames(entry, host_.keyspace, [&renames](const Effect&) { renames = true; });
-  if (renames && !std::exchange(looks_again_, true)) {
-    host_.reactor.run_after(1, lifetime_.guard([this] {
-      looks_again_ = false;
-      host_.go_on();
-    }));
-  }
+  if (renames) look_again();
   return renames;
+}
+
+// A value is fetched once. If it is still cold then, it is damaged, which applying the entry finds
+// and reports. A repair is not waited for, because that may need the entry to be held up first.
+bool LogApplier::has_its_values(Seq seq, std::string_view entry) {
+  ColdValues& values = host_.cold_values;
+  bool is_surprise = false;
+  visit_cold_values(entry, host_.keyspace, [&](DbId db, const Object& object) {
+    if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(object.ref())) return;
+    is_surprise = is_surprise || !values.is_fetching(object);
+    values.fetch(db, host_.keyspace.key(object.key()), object, await(object.ref()),
+                 ColdValues::Until::kRead);
+  });
+  if (is_surprise) read_ahead(seq + 1);
+  return awaited_ == 0;
+}
+
+void LogApplier::read_ahead(Seq from) {
+  ColdValues::Ahead ahead(host_.cold_values);
+  bool more = true;
+  const auto add = [&](const EntryHeader& header, std::string_view entry) {
+    if (header.seq != from) return header.seq < from;
+    ++from;
+    return more = ahead.add(entry);
+  };
+  if (fetched_ != nullptr) visit_entries(*fetched_, add);
+  const LogTail& tail = host_.core.tail();
+  while (more && from <= tail.last().seq && tail.in_memory(from)) {
+    const Bytes entries = tail.slice(from, step_bytes()).value().entries.together();
+    visit_entries(*entries, add);
+  }
+}
+
+// Which pages an effect needs depends on the entries before it, so those are applied first.
+bool LogApplier::has_its_pages(std::string_view entry, EntryReplay& replay, Status* status) {
+  Keyspace& keyspace = host_.keyspace;
+  PartStore& parts = keyspace.parts();
+  if (parts.cold_count() == 0) return true;
+  (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
+    if (!edits_collection(effect.type) || !has_pages(edited_type(effect.type)) ||
+        effect.type == EffectType::kListRemove || awaited_ >= ColdValues::kMaxAhead) {
+      return;
+    }
+    if (status->ok()) *status = replay.flush();
+    parts.defer_reads(true);
+    try {
+      load_pages(effect, keyspace);
+    } catch (const PageIsCold& cold) {
+      const RecordRef ref = cold.page->ref;
+      if (!pinned_.contains(ref)) parts.fetch_page(*parts.find(ref), await(ref));
+    } catch (const ValueUnreadable&) {  // NOLINT(bugprone-empty-catch): applying it reports that
+    }
+    parts.defer_reads(false);
+  });
+  return status->ok() && awaited_ == 0;
+}
+
+Task LogApplier::await(RecordRef ref) {
+  pinned_.insert(ref);
+  host_.keyspace.parts().pin(ref);
+  ++awaited_;
+  return lifetime_.guard([this] {
+    HF_ASSERT(awaited_ > 0);
+    if (--awaited_ == 0) go_on_soon();
+  });
+}
+
+void LogApplier::unpin() {
+  for (const RecordRef ref : pinned_) host_.keyspace.parts().unpin(ref);
+  pinned_.clear();
 }
 
 // Whether the entry can be applied without a long search. Of several, the first is made ahead.
@@ -109,6 +182,14 @@ bool LogApplier::has_searched(std::string_view entry, EntryReplay& replay, Statu
       ListSearch::step(&search_, list->collection(), wanted, keyspace.limits(), arrived);
   if (state == ListSearch::State::kGoesOn) go_on_soon();
   return state == ListSearch::State::kDone;
+}
+
+void LogApplier::look_again() {
+  if (std::exchange(looks_again_, true)) return;
+  host_.reactor.run_after(1, lifetime_.guard([this] {
+    looks_again_ = false;
+    host_.go_on();
+  }));
 }
 
 void LogApplier::go_on_soon() {

@@ -2,17 +2,20 @@
 //
 // However much is to be applied, a turn stays short. A step takes 1 MiB, and as much again as has
 // come from the primary and is not applied, so a backlog never grows for want of steps. Entries
-// that have left memory, and the pages that LREM has to search, are read in the background.
+// that have left memory, the values and pages that they change, and the pages that LREM has to
+// search, are read in the background.
 //
 // Threads: the reactor's only.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <set>
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
+#include "replica/cold_values.h"
 #include "replica/consensus/replica_core.h"
 #include "store/effects/entry_replay.h"
 #include "store/types/list_search.h"
@@ -26,14 +29,19 @@ class LogApplier {
     Reactor& reactor;
     Engine& engine;
     Keyspace& keyspace;
+    ColdValues& cold_values;
     ShardId shard;
     const ReplicaCore& core;
     // Called in a later turn, after a step that has not come to its end.
     std::function<void()> go_on;
     std::function<void(const Status&)> log_damaged;
+    std::function<bool()> must_wait = {};  // for memory; may be empty
   };
 
   explicit LogApplier(Host host) : host_(std::move(host)) {}
+  ~LogApplier() { unpin(); }
+  LogApplier(const LogApplier&) = delete;
+  LogApplier& operator=(const LogApplier&) = delete;
 
   void received(uint64_t bytes) { received_ += bytes; }
   // Moves `*applied` towards `upto`, which is committed. If it throws ValueUnreadable, the same
@@ -46,6 +54,12 @@ class LogApplier {
   Result<Bytes> entries_from(Seq next, Seq upto);
   bool waits_for_device(const EntryHeader& header, std::string_view entry);
   bool has_searched(std::string_view entry, EntryReplay& replay, Status* status);
+  bool has_its_values(Seq seq, std::string_view entry);
+  bool has_its_pages(std::string_view entry, EntryReplay& replay, Status* status);
+  Task await(RecordRef ref);
+  void read_ahead(Seq from);
+  void unpin();
+  void look_again();
   void go_on_soon();
 
   const Host host_;
@@ -54,7 +68,9 @@ class LogApplier {
   Status fetch_failure_;
   bool fetching_ = false;
   bool posted_ = false;
-  bool looks_again_ = false;            // at an entry that is not durable yet
+  bool looks_again_ = false;
+  std::set<RecordRef> pinned_;          // were fetched for the next entry
+  size_t awaited_ = 0;                  // of these
   std::unique_ptr<ListSearch> search_;  // for the next entry
   int64_t log_clock_ms_ = 0;
   Lifetime lifetime_;

@@ -10,8 +10,8 @@ namespace holdfast {
 Reload::Reload(Host host, const LogPosition& upto)
     : host_(std::move(host)),
       upto_(upto),
-      applier_({host_.reactor, host_.engine, host_.keyspace, host_.shard, host_.core,
-                [this] { apply_some(); }, [](const Status&) {}}) {
+      applier_({host_.reactor, host_.engine, host_.keyspace, host_.cold_values, host_.shard,
+                host_.core, [this] { apply_some(); }, [](const Status&) {}}) {
   host_.checkpoint.halt();
   host_.checkpoint.stop(lifetime_.guard([this] { next(&Reload::settle_store); }));
 }

@@ -26,6 +26,7 @@ class Reload {
     Reactor& reactor;
     Engine& engine;
     Keyspace& keyspace;
+    ColdValues& cold_values;
     Checkpoint& checkpoint;
     ShardId shard;
     const ReplicaCore& core;

@@ -298,7 +298,7 @@ bool Shard::checkpoint_due() const {
   if (has_others() && engine_.found_damage()) return true;
   const ReplicaCore& core = replica_->core();
   if (has_others() || (core.role() == Role::kFenced && committed_.last.seq < core.last().seq)) {
-    if (std::min(committed_.last.seq, core.durable()) <= released_) return false;
+    if (std::min(committed_.last.seq, core.durable()) <= kept_log_.retired_.seq) return false;
   }
   return changes_since_checkpoint() > options_.checkpoint_entries ||
          engine_.log_bytes_of(options_.id) >= log_bytes_kept_ + options_.checkpoint_log_bytes ||
@@ -320,35 +320,26 @@ void Shard::checkpoint_finished() {
   // Who lacks what was trimmed of a device begins behind it.
   const bool at_once = options_.is_device || !has_others();
   if (at_once) releasable_ = checkpointed_ = checkpoint_at_;
-  constexpr uint64_t kMostLogs = 8;  // checkpoints' worth of log that others may keep here
   const uint64_t before = engine_.log_bytes_of(options_.id);
-  const bool short_of_room = options_.is_device || engine_.wants_checkpoint(options_.id) ||
-                             before > kMostLogs * options_.checkpoint_log_bytes;
-  if (log_needed() >= releasable_.seq || short_of_room) {
-    snapshots_->log_released(releasable_.seq);
-    replica_->step(Released{releasable_});
-    if (releasable_.seq > 0) {
-      engine_.release_prefix(options_.id, releasable_.seq, [](const Status&) {});
-    }
-    released_ = releasable_.seq;
-  }
-  log_bytes_kept_ = log_bytes_at_start_ -
-                    std::min(log_bytes_at_start_, before - engine_.log_bytes_of(options_.id));
+  log_bytes_kept_ = log_bytes_at_start_;
+  engine_.retire_prefix(options_.id, releasable_.seq);
+  log_shrank(before);
+  kept_log_.retire(releasable_);
   releasable_ = std::exchange(checkpointed_, checkpoint_at_);
 }
 
-// What lies behind this entry is wanted by members that are sent a snapshot or the log, or is read
-// here.
-Seq Shard::log_needed() const {
-  constexpr int64_t kSilenceNs = 10'000'000'000;
-  Seq needed = snapshots_->log_needed();
-  for (const auto& [reader, behind] : kept_log_.readers_) needed = std::min(needed, behind);
-  const int64_t now_ns = reactor_.clock().boot_ns();
-  for (const PeerStatus& peer : replica_->core().peer_status()) {
-    const bool follows = peer.state == "replicating" && now_ns - peer.heard_ns < kSilenceNs;
-    if (follows) needed = std::min(needed, peer.next - 1);
-  }
-  return needed;
+void Shard::release_log(const LogPosition& upto) {
+  const uint64_t before = engine_.log_bytes_of(options_.id);
+  snapshots_->log_released(upto.seq);
+  replica_->step(Released{upto});
+  if (upto.seq > 0) engine_.release_prefix(options_.id, upto.seq, [](const Status&) {});
+  log_shrank(before);
+}
+
+void Shard::log_shrank(uint64_t from_bytes) {
+  const uint64_t gone = from_bytes - std::min(from_bytes, engine_.log_bytes_of(options_.id));
+  log_bytes_kept_ -= std::min(log_bytes_kept_, gone);
+  log_bytes_at_start_ -= std::min(log_bytes_at_start_, gone);
 }
 
 void Shard::committed(const LogPosition& upto) {
@@ -368,10 +359,10 @@ void Shard::committed(const LogPosition& upto) {
 
 // Whatever an earlier one had under way is dropped.
 void Shard::start_applier() {
-  applier_ = std::make_unique<LogApplier>(
-      LogApplier::Host{reactor_, engine_, keyspace_, options_.id, replica_->core(),
-                       [this] { on_committed(replica_->core().committed()); },
-                       [this](const Status& status) { on_log_damaged(status); }});
+  applier_ = std::make_unique<LogApplier>(LogApplier::Host{
+      reactor_, engine_, keyspace_, cold_values_, options_.id, replica_->core(),
+      [this] { on_committed(replica_->core().committed()); },
+      [this](const Status& status) { on_log_damaged(status); }, [this] { return memory_behind; }});
 }
 
 bool Shard::applies() const {
@@ -416,26 +407,14 @@ std::vector<LogGroup::Large> Shard::on_received(std::string_view entries) {
   applier_->received(entries.size());
   LargeValues large;
   visit_entries(entries, [&](const EntryHeader& header, std::string_view entry) {
-    if (!keyspace_.cold().may_exist() && header.length < LogGroup::kLarge) return true;
+    if (header.length < LogGroup::kLarge) return true;
     const Status read = read_checked_effects(entry, keyspace_, [&](const Effect& effect) {
       const ptrdiff_t at = effect.value.empty() ? 0 : effect.value.data() - entries.data();
       large.note(effect, header.seq, static_cast<uint64_t>(at));
-      fetch_ahead(effect);
     });
     return read.ok();
   });
   return large.take();
-}
-
-// Until an effect is committed there is time to read the value that it changes. What is not here by
-// then is read when it is applied.
-void Shard::fetch_ahead(const Effect& effect) {
-  if (!keyspace_.cold().may_exist() || !needs_value(effect.type)) return;
-  if (cold_values_.fetching() >= ColdValues::kMaxAhead) return;
-  const Object* object = keyspace_.find(effect.db, effect.key);
-  if (object != nullptr && object->cold()) {
-    cold_values_.fetch(effect.db, effect.key, *object, {});
-  }
 }
 
 void Shard::on_committed(const LogPosition& upto) {
@@ -463,6 +442,7 @@ void Shard::on_copy(NodeId at, Seq upto) {
 }
 
 void Shard::on_role(Role role) {
+  if (role == Role::kPrimary) kept_log_.led_from_ = replica_->core().committed().seq;
   snapshots_->role_changed();
   if ((!serves_ && !spoilt_) || role == Role::kPrimary) return;
   if (role == Role::kPoisoned && !has_others()) return;  // fail() tells clients more
@@ -600,6 +580,7 @@ void Shard::fail(const Status& status) {
 
 void Shard::end() {
   deposed_ = true;
+  kept_log_.release_all();
   replica_->step(LogHeld{});
   replica_->end();
   snapshots_.reset();

@@ -246,9 +246,14 @@ class Shard final : private ReplicaOwner {
   // The search indexes have work left that must not grow. Clients and moves wait for it. Expiry and
   // eviction do not, because they only take away, and others may be waiting for the memory.
   bool indexes_behind = false;
+  // Memory is far over its limit, and some is about to be free. A replica applies nothing
+  // meanwhile.
+  bool memory_behind = false;
 
  private:
   static constexpr size_t kMostShared = 64 << 10;  // an entry takes no further command above this
+
+  static constexpr uint64_t kMostLogs = 8;  // checkpoints' worth of log that others may keep here
 
   Status load(const RecoveredShard& recovered);
   void loaded(uint64_t bytes);
@@ -257,7 +262,9 @@ class Shard final : private ReplicaOwner {
   Status check_owner(const Membership& named, const Member& self) const;
   Status load_records(const RecoveredShard& recovered);
   Status replay(const RecoveredShard& recovered);
-  Status replay_some(Seq to, bool* all);
+  uint64_t fetch_for_replay(Seq to);
+  Status replay_some(Seq to, uint64_t* bytes);
+  bool should_empty_memory(uint64_t replayed_bytes) const;
   Status empty_memory();
   Status join(const RecoveredShard& recovered, bool trusted);
   bool was_always_alone(const RecoveredShard& recovered);
@@ -281,13 +288,13 @@ class Shard final : private ReplicaOwner {
   std::string checkpoint_state(const LogSummary& log) const;
   LogSummary durable_log() const;
   LogSummary snapshot_base() const;
-  Seq log_needed() const;
+  void release_log(const LogPosition& upto);
+  void log_shrank(uint64_t from_bytes);
   void checkpoint_finished();
   bool checkpoint_due() const;
   void begin_entry(EntryKind kind);
   size_t first_listener() const;
   bool has_others() const;
-  void fetch_ahead(const Effect& effect);
   void committed(const LogPosition& upto);
   bool apply_upto(Seq seq);
   void before_own_entry() override { submit(); }
@@ -340,8 +347,7 @@ class Shard final : private ReplicaOwner {
   LogSummary committed_;
   LogPosition releasable_;  // the checkpoint before the newest
   LogPosition checkpointed_;
-  LogPosition checkpoint_at_;  // of the one that runs, or ran last
-  Seq released_ = 0;
+  LogPosition checkpoint_at_;        // of the one that runs, or ran last
   uint64_t log_bytes_at_start_ = 0;  // of the newest checkpoint
   uint64_t log_bytes_kept_ = 0;      // that it did not make superfluous, though it covers them
   Membership members_;               // as of the checkpoint
@@ -358,7 +364,8 @@ class Shard final : private ReplicaOwner {
   uint64_t cheap_bytes_ = 0;
   std::string* tried_ = nullptr;
   KeyLocks locks_{keyspace_.limits().hash_seed};
-  KeptLog kept_log_{*this, options_.is_device};
+  KeptLog kept_log_{reactor_, *this, options_.is_device, kMostLogs * options_.checkpoint_log_bytes,
+                    [this](const LogPosition& upto) { release_log(upto); }};
   Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;
   std::deque<std::pair<Seq, uint64_t>> submitted_;  // groups: last entry, bytes

@@ -35,8 +35,8 @@ ShardCopy::ShardCopy(Reactor& reactor, Shard& from, Engine& to, Engine::Done don
       applied_(from.last_seq()),
       logged_(from.replica()->core().last().seq),
       copied_(applied_),
-      reader_(to_read(from), ShardReader::all_databases(), to.info().parts,
-              [this] { arrived(&ShardCopy::copy_keys); }) {
+      reader_(to_read(from), ShardReader::all_databases(), ShardReader::Order::kOfDevice,
+              to.info().parts, [this] { arrived(&ShardCopy::copy_keys); }) {
   require_format(to_, from_.engine().info().format);
   from_.checkpoint().stop(lifetime_.guard([this] { next(&ShardCopy::copy_keys); }));
 }

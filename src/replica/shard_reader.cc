@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 namespace {
@@ -36,13 +37,19 @@ bool ShardReader::is_before(size_t range, const KeyRef& key, const Place& place)
          std::tuple(place.range, place.slot, place.position, std::string_view(place.key));
 }
 
-ShardReader::ShardReader(const Source& source, std::vector<Range> ranges, bool takes_parts,
-                         std::function<void()> arrived)
+ShardReader::ShardReader(const Source& source, std::vector<Range> ranges, Order order,
+                         bool takes_parts, std::function<void()> arrived)
     : source_(source),
       ranges_(std::move(ranges)),
       takes_parts_(takes_parts),
       arrived_(std::move(arrived)),
-      place_{.slot = ranges_.empty() ? 0U : ranges_.front().slots.first} {}
+      place_{.slot = ranges_.empty() ? 0U : ranges_.front().slots.first} {
+  if (order == Order::kOfDevice) sweep_ = source_.cold_values.begin_sweep([this] { wake(); });
+}
+
+void ShardReader::wake() {
+  if (std::exchange(waits_, false) && arrived_) arrived_();
+}
 
 // Moves the place on until its table has keys. False at the end.
 bool ShardReader::find_table(Place* at) const {
@@ -102,18 +109,89 @@ void ShardReader::read(const Visit& visit) {
   waits_ = false;
   uint64_t bytes = 0;
   const Visit counted = [&](DbId db, const Object& object) {
+    silent_calls_ = 0;
     bytes += object.memory();
     const Verdict verdict = visit(db, object);
     return verdict == Verdict::kTaken && bytes >= kBytes ? Verdict::kLast : verdict;
   };
+  if (has_walked()) return sweeps() ? show_swept(counted) : show_damaged(counted);
+  ++silent_calls_;
   walk(&place_, [&](DbId db, const Object& object) {
-    const bool as_it_is = !object.cold() || (takes_parts_ && is_in_parts(object));
-    return as_it_is ? counted(db, object) : show_cold(db, object, counted);
+    if (!object.cold() || (takes_parts_ && is_in_parts(object))) return counted(db, object);
+    if (!is_left_to_sweep(db, object)) return show_cold(db, object, counted);
+    sweep_->add(object.ref());
+    bytes += kBytesOfNote;
+    return bytes < kBytes ? Verdict::kTaken : Verdict::kLast;
   });
 }
 
 void ShardReader::skip() {
-  walk(&place_, [](DbId, const Object&) { return Verdict::kLast; });
+  if (!has_walked()) return walk(&place_, [](DbId, const Object&) { return Verdict::kLast; });
+  if (sweeps()) return sweep_->pop();
+  walk(&again_, [this](DbId, const Object& object) {
+    damaged_.erase(object.ref());
+    return Verdict::kLast;
+  });
+}
+
+// Whether a key is hidden has to be seen at the moment at which it is passed.
+bool ShardReader::is_left_to_sweep(DbId db, const Object& cold) const {
+  return sweep_ != nullptr && silent_calls_ < kMostSilentCalls && !is_in_parts(cold) &&
+         sweep_->takes(cold.ref()) && !source_.keyspace.hides(db, slot_of(cold.key()));
+}
+
+// The object has the record's own mod_seq, and no ref. Nothing: the image cannot be decoded.
+std::optional<ShardReader::Verdict> ShardReader::show_image(DbId db, std::string_view key,
+                                                            std::string_view image,
+                                                            const Visit& visit) {
+  const Result<RecordImage> decoded = decode_record(key, image);
+  if (!decoded.ok()) return std::nullopt;
+  const RecordImage& record = decoded.value();
+  Keyspace& keyspace = source_.keyspace;
+  const auto discard = [&keyspace](Object* object) { keyspace.garbage().add(object); };
+  const std::unique_ptr<Object, decltype(discard)> own(
+      keyspace.cold().decode(key, record.type, record.value, record.expire_at_ms), discard);
+  if (own == nullptr) return std::nullopt;
+  own->set_mod_seq(record.mod_seq);
+  return visit(db, *own);
+}
+
+void ShardReader::show_swept(const Visit& visit) {
+  for (Verdict verdict = Verdict::kTaken; verdict == Verdict::kTaken && sweeps();) {
+    waits_ = !sweep_->ready();
+    if (waits_) return;
+    RecordKey record;
+    std::string_view image;
+    const Status read = sweep_->next(&record, &image);
+    if (read.code() == Code::kNoSpace) throw ValueUnreadable(read.message());
+    if (read.ok()) {
+      const std::optional<Verdict> shown = show_image(record.db, record.key, image, visit);
+      if (!shown) throw ValueUnreadable("a collection cannot be decoded");
+      verdict = *shown;
+    } else {
+      damaged_.insert(record.ref);
+    }
+    if (verdict != Verdict::kLater) sweep_->pop();
+  }
+}
+
+// A damaged record does not tell its key. An object that still has the record is unchanged since it
+// was passed, and the keyspace has its value or asks for a repair.
+void ShardReader::show_damaged(const Visit& visit) {
+  Keyspace& keyspace = source_.keyspace;
+  walk(&again_, [&](DbId db, const Object& object) {
+    const RecordRef ref = object.ref();
+    if (!damaged_.contains(ref)) return Verdict::kTaken;
+    const std::string key(object.key());
+    if (visit(db, *keyspace.find_value(db, keyspace.key(key))) == Verdict::kLater) {
+      return Verdict::kLater;
+    }
+    damaged_.erase(ref);
+    return Verdict::kLast;
+  });
+  if (again_.range < ranges_.size() || damaged_.empty()) return;
+  damaged_.clear();
+  throw ValueUnreadable("a record was damaged, and its key has changed since");
 }
 
 void ShardReader::before_renames(Renames::Warning warning) {
@@ -143,14 +221,10 @@ ShardReader::Verdict ShardReader::show_cold(DbId db, const Object& cold, const V
   }
   waits_ = missing_ > 0;
   if (waits_) return Verdict::kLater;
-  const Fetched& fetched = found->second;
-  const auto discard = [&keyspace](Object* object) { keyspace.garbage().add(object); };
-  const std::unique_ptr<Object, decltype(discard)> own(
-      fetched.value ? keyspace.cold().decode(cold, *fetched.value) : nullptr, discard);
-  if (own != nullptr) own->set_version(cold.version());
+  const std::optional<Verdict> shown = show_image(db, found->first, found->second.image, visit);
   // An error is not believed before the keyspace has seen it, which also asks for a repair.
   const Verdict verdict =
-      visit(db, own != nullptr ? *own : *keyspace.find_value(db, keyspace.key(found->first)));
+      shown ? *shown : visit(db, *keyspace.find_value(db, keyspace.key(found->first)));
   if (verdict != Verdict::kLater) fetched_.erase(found);
   return verdict;
 }
@@ -162,7 +236,9 @@ void ShardReader::fetch_ahead() {
   Place at = place_;
   walk(&at, [&](DbId db, const Object& object) {
     if (at.range != fetched_range_) return Verdict::kLater;
-    if (!object.cold() || (takes_parts_ && is_in_parts(object))) return Verdict::kTaken;
+    if (!object.cold() || (takes_parts_ && is_in_parts(object)) || is_left_to_sweep(db, object)) {
+      return Verdict::kTaken;
+    }
     bytes += object.cold_size().bytes + kLeastFetch;
     if (bytes > kBytes && !fetched_.empty()) return Verdict::kLater;
     fetch(db, object);
@@ -175,15 +251,15 @@ void ShardReader::fetch(DbId db, const Object& cold) {
   Fetched& fetched = fetched_[std::string(cold.key())];
   fetched.ref = cold.ref();
   ++missing_;
-  auto done = lifetime_.guard([this, &fetched](std::optional<std::string> value) {
+  auto done = lifetime_.guard([this, &fetched](Result<std::string> image) {
     const Checkpoint& checkpoint = source_.checkpoint;
     fetched.checkpoints = checkpoint.begun_count() - (checkpoint.running() ? 1 : 0);
-    fetched.value = std::move(value);
-    if (--missing_ == 0 && std::exchange(waits_, false) && arrived_) arrived_();
+    if (image.ok()) fetched.image = std::move(image.value());
+    if (--missing_ == 0) wake();
   });
   if (!is_in_parts(cold)) return source_.cold_values.peek(db, cold, std::move(done));
   source_.cold_values.fetch(db, source_.keyspace.key(cold.key()), cold,
-                            [done]() mutable { done(std::nullopt); });
+                            [done]() mutable { done(std::string()); });
 }
 
 }  // namespace holdfast

@@ -6,6 +6,9 @@
 // Each key is shown at most once, and as it is at that moment.
 //
 // Values that are on the device only are fetched in the background, and stay out of the keyspace.
+// With Order::kOfDevice, the reader only notes the records of the small ones as it passes them. It
+// shows these behind all other keys, but as they were when it passed. So it reads the device once,
+// from front to back, and not once for each key.
 //
 // Bounds: one call looks at kBuckets buckets or shows kBytes of values, whichever comes first.
 // About kBytes are fetched at a time. A single larger value exceeds both.
@@ -17,7 +20,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -55,9 +60,10 @@ class ShardReader {
   // Whether a key of that range comes before the place.
   static bool is_before(size_t range, const KeyRef& key, const Place& place);
 
+  enum class Order : uint8_t { kOfKeys, kOfDevice };
   // `takes_parts`: a value in parts may be shown while it is cold. Any other is always shown in
   // memory. `arrived`, which may be empty, is called when waits() has become false.
-  ShardReader(const Source& source, std::vector<Range> ranges, bool takes_parts,
+  ShardReader(const Source& source, std::vector<Range> ranges, Order order, bool takes_parts,
               std::function<void()> arrived = {});
 
   enum class Verdict : uint8_t {
@@ -74,24 +80,34 @@ class ShardReader {
   // On a replica, `warning` is called for the old key of a rename if that key is still to be read.
   void before_renames(Renames::Warning warning);
 
-  bool at_end() const { return place_.range == ranges_.size(); }
+  bool at_end() const { return has_walked() && !sweeps() && damaged_.empty(); }
   bool waits() const { return waits_; }  // for the device
   const Place& place() const { return place_; }
   const std::vector<Range>& ranges() const { return ranges_; }
 
  private:
   static constexpr int kBuckets = 1024;
+  static constexpr uint64_t kBytesOfNote = 64;  // what a record costs that is left to the sweep
+  static constexpr int kMostSilentCalls = 64;   // A receiver gives up if nothing comes for long.
   static constexpr uint64_t kLeastFetch = 4 << 10;  // what a small value costs
 
   struct Fetched {
     RecordRef ref = 0;
-    uint64_t checkpoints = 0;               // that had finished when it arrived
-    std::optional<std::string> value = {};  // nothing: the keyspace has to give it
+    uint64_t checkpoints = 0;  // that had finished when it arrived
+    std::string image = {};    // empty: the keyspace has to give the value
   };
 
   bool find_table(Place* at) const;
   void walk(Place* at, const Visit& visit) const;
   bool is_in_parts(const Object& cold) const;
+  bool has_walked() const { return place_.range == ranges_.size(); }
+  bool sweeps() const { return sweep_ != nullptr && !sweep_->at_end(); }
+  bool is_left_to_sweep(DbId db, const Object& cold) const;
+  std::optional<Verdict> show_image(DbId db, std::string_view key, std::string_view image,
+                                    const Visit& visit);
+  void show_swept(const Visit& visit);
+  void show_damaged(const Visit& visit);
+  void wake();
   Verdict show_cold(DbId db, const Object& cold, const Visit& visit);
   void fetch_ahead();
   void fetch(DbId db, const Object& cold);
@@ -106,6 +122,10 @@ class ShardReader {
   size_t fetched_range_ = 0;
   size_t missing_ = 0;  // of fetched_, those that have not arrived
   bool waits_ = false;
+  std::unique_ptr<RecordSweep> sweep_;
+  int silent_calls_ = 0;
+  std::set<RecordRef> damaged_;  // Their keys are found by a second walk, which is at:
+  Place again_ = place_;
   Lifetime lifetime_;
 };
 

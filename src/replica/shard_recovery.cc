@@ -275,38 +275,58 @@ Status Shard::join(const RecoveredShard& recovered, bool trusted) {
 }
 
 Status Shard::replay(const RecoveredShard& recovered) {
+  const Seq to = recovered.last_seq;
   Status status;
-  for (bool all = false; status.ok() && !all;) {
-    status = replay_some(recovered.last_seq, &all);
-    if (status.ok() && !all) status = empty_memory();
+  for (uint64_t bytes = 0; status.ok() && committed_.last.seq < to;) {
+    if (should_empty_memory(bytes)) {
+      bytes = 0;
+      status = empty_memory();
+    } else {
+      bytes += fetch_for_replay(to);
+      status = replay_some(to, &bytes);
+    }
   }
   return status;
 }
 
-// Up to that entry; or fewer, if memory is short and can be emptied.
-Status Shard::replay_some(Seq to, bool* all) {
+bool Shard::should_empty_memory(uint64_t replayed_bytes) const {
   constexpr uint64_t kLeastBytes = 16 << 20;
+  return replayed_bytes >= kLeastBytes && options_.turn && options_.memory_is_short &&
+         options_.memory_is_short(0);
+}
+
+// Reads the cold values of the next entries side by side, and returns their size.
+uint64_t Shard::fetch_for_replay(Seq to) {
+  if (!options_.turn || keyspace_.cold().count() == 0) return 0;
+  ColdValues::Ahead ahead(cold_values_);
+  (void)engine_.read_log(options_.id, committed_.last.seq + 1, to,
+                         [&ahead](Seq, std::string_view entry) { return ahead.add(entry); });
+  while (cold_values_.fetching() > 0) options_.turn();
+  return ahead.value_bytes();
+}
+
+// Goes up to that entry, but stops if memory is short, or before an entry that needs a cold value.
+Status Shard::replay_some(Seq to, uint64_t* bytes) {
   EntryReplay entries(keyspace_, committed_);
-  uint64_t bytes = 0;
-  Status status;
-  if (to > committed_.last.seq) {
-    Status applied;
-    const auto add = [&](Seq, std::string_view entry) {
-      applied = entries.add(entry);
-      if (applied.ok()) require_format(engine_, format_for_entry(peek_entry_header(entry)));
-      loaded(entry.size());
-      bytes += entry.size();
-      const bool may_stop = bytes >= kLeastBytes && options_.turn && options_.memory_is_short;
-      return applied.ok() && !(may_stop && options_.memory_is_short(0));
-    };
-    status = engine_.read_log(options_.id, committed_.last.seq + 1, to, add);
-    if (status.ok()) status = applied;
-    if (status.ok()) status = entries.flush();
-  }
+  Status applied;
+  const auto add = [&](Seq, std::string_view entry) {
+    bool lacks = false;
+    if (options_.turn && entries.count() > 0) {
+      visit_cold_values(entry, keyspace_, [&lacks](DbId, const Object&) { lacks = true; });
+    }
+    if (lacks) return false;
+    applied = entries.add(entry);
+    if (applied.ok()) require_format(engine_, format_for_entry(peek_entry_header(entry)));
+    loaded(entry.size());
+    *bytes += entry.size();
+    return applied.ok() && !should_empty_memory(*bytes);
+  };
+  Status status = engine_.read_log(options_.id, committed_.last.seq + 1, to, add);
+  if (status.ok()) status = applied;
+  if (status.ok()) status = entries.flush();
   committed_ = entries.log();
-  log_clock_ms_ = entries.log_clock_ms();
+  log_clock_ms_ = std::max(log_clock_ms_, entries.log_clock_ms());
   recovery_.entries += entries.count();
-  *all = committed_.last.seq >= to;
   return status;
 }
 
@@ -453,8 +473,8 @@ void Shard::reload() {
     return options_.memory_is_short && options_.memory_is_short(0);
   };
   reload_ =
-      std::make_unique<Reload>(Reload::Host{reactor_, engine_, keyspace_, checkpoint_, options_.id,
-                                            replica_->core(), memory_is_short, done},
+      std::make_unique<Reload>(Reload::Host{reactor_, engine_, keyspace_, cold_values_, checkpoint_,
+                                            options_.id, replica_->core(), memory_is_short, done},
                                committed_.last);
 }
 
@@ -479,6 +499,7 @@ void Shard::start_snapshots(Random& random) {
 }
 
 void Shard::forget_state() {
+  kept_log_.release_all();
   start_applier();
   keyspace_.clear();
   repairs_->forget();

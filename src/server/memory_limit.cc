@@ -17,21 +17,19 @@ constexpr int64_t kCoolBudgetUs = 1000;
 constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
 constexpr uint64_t kCheckpointShare = 8;  // of the limit: as much log makes a checkpoint due
-constexpr uint64_t kFruitfulShare =
-    64;                                // of the limit: a checkpoint that frees less has not helped
-constexpr int64_t kExhaustedMs = 100;  // after nothing was left that could be forgotten
-constexpr int64_t kWantedMs = 5000;    // so long a large value stays after it was wanted
-constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value makes futile
-constexpr int64_t kShareOutMs = 20;    // between requests to evict
-constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primaries to evict
+constexpr int64_t kExhaustedMs = 100;     // after nothing was left that could be forgotten
+constexpr int64_t kWantedMs = 5000;       // so long a large value stays after it was wanted
+constexpr int64_t kFutileMs = 5000;       // between checkpoints that such a value makes futile
+constexpr int64_t kShareOutMs = 20;       // between requests to evict
+constexpr int64_t kPatienceMs = 1000;     // so long writes wait for other primaries to evict
 
 // What each shard keeps of its log in memory.
 uint64_t log_share(uint64_t limit, size_t shards) {
   return std::max<uint64_t>(limit / 64, std::min<size_t>(shards, 4) << 20) / shards;
 }
-// Lists of changed keys that are this long make a checkpoint due. At the second mark, writers wait.
-uint64_t list_mark(uint64_t limit) { return std::max<uint64_t>(limit / 64, 1 << 20); }
-uint64_t list_limit(uint64_t limit) { return std::max<uint64_t>(limit / 24, 4 << 20); }
+// So much of changed keys and change logs makes a checkpoint due. At the second mark, writers wait.
+uint64_t backlog_mark(uint64_t limit) { return std::max<uint64_t>(limit / 64, 1 << 20); }
+uint64_t backlog_limit(uint64_t limit) { return std::max<uint64_t>(limit / 24, 4 << 20); }
 // From here on values are forgotten, or shards asked to evict, so that commands seldom wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
 // Indexes may pass the limit by so much, because they take in a write only after it was admitted.
@@ -40,6 +38,9 @@ uint64_t index_slack(uint64_t limit) { return limit / 16 + (8 << 20); }
 uint64_t evict_mark(uint64_t limit) { return limit - limit / 64; }
 // A value of this size is large. None below a megabyte is, as it is read back in no time.
 uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 20); }
+
+// A new primary must not be held up, because its clients wait for it.
+bool is_replica(const Shard& shard) { return shard.replica()->core().role() != Role::kPrimary; }
 
 uint64_t keys_of(Shard& shard) {
   uint64_t keys = 0;
@@ -97,9 +98,24 @@ void MemoryLimit::expect_more() {
   }
 }
 
-// While there is a limit: a server without one sleeps when it is idle.
 void MemoryLimit::watch() {
   relieve();
+  has_looked_ = true;
+  if (!is_at_rest_) look_soon();
+}
+
+void MemoryLimit::turn_end() {
+  if (options_.memory_limit > 0 && timer_ == 0 && !has_looked_) {
+    if (reactor_.clock().mono_ns() - looked_ns_ >= kWatchMs * kNsPerMs) {
+      watch();
+    } else {
+      look_soon();
+    }
+  }
+  has_looked_ = false;
+}
+
+void MemoryLimit::look_soon() {
   if (options_.memory_limit == 0 || timer_ != 0) return;
   timer_ = reactor_.run_after(over_ && frees_ && evicts() ? kUrgentWatchMs : kWatchMs, [this] {
     timer_ = 0;
@@ -140,14 +156,6 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
-  // The changes of a large table take memory until a checkpoint has them, so that one has helped
-  // too.
-  const uint64_t part_bytes = keyspace.parts().bytes();
-  if (shard.serves() && part_bytes > hosted.part_bytes + options_.memory_limit / kFruitfulShare) {
-    hosted.fruitful_checkpoint = checkpoint.finished_count();
-    hosted.part_bytes = part_bytes;
-  }
-  hosted.part_bytes = std::min(hosted.part_bytes, part_bytes);
   const bool fruitless = keyspace.cold().rounds() >= hosted.fruitful_round + 2;
   // What was changed since the last checkpoint can only be forgotten after the next one.
   const bool changed = shard.changes_since_checkpoint() > 0;
@@ -301,23 +309,37 @@ bool MemoryLimit::commits_lag(const Used& used) const {
 
 // A key stays listed after it was evicted, so in a cache only a checkpoint bounds the lists.
 // Returns whether writers are to wait for it, which they do not for one that cannot go on.
-bool MemoryLimit::shorten_lists(const Used& used) {
+bool MemoryLimit::shorten_backlog(const Used& used) {
   const uint64_t limit = options_.memory_limit;
   if (used.all <= limit) return false;
-  const uint64_t lists = shards_.sum([](Shard& shard) { return shard.checkpoint().list_memory(); });
-  if (lists <= list_mark(limit)) return false;
+  const uint64_t backlog =
+      shards_.sum([](Shard& shard) { return shard.checkpoint().backlog_memory(); });
+  if (backlog <= backlog_mark(limit)) return false;
   bool waits = false;
-  const bool too_long = lists > list_limit(limit) && used.data + lists > limit + list_limit(limit);
+  const bool too_long =
+      backlog > backlog_limit(limit) && used.data + backlog > limit + backlog_limit(limit);
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
     Checkpoint& checkpoint = shard.checkpoint();
-    if (shard.failed() || checkpoint.list_memory() < lists / hosted_.size() / 2) continue;
+    if (shard.failed() || checkpoint.backlog_memory() < backlog / hosted_.size() / 2) continue;
     if (!checkpoint.running() && shard.commit_seq() > checkpoint.finished_seq()) checkpoint.start();
-    const bool helps =
-        checkpoint.running() && shard.accepts_writes() && !shard.engine().out_of_space();
-    waits = waits || (too_long && helps);
+    if (!too_long || !checkpoint.running() || shard.engine().out_of_space()) continue;
+    shard.memory_behind = is_replica(shard) && checkpoint.goes_on();
+    waits = waits || shard.accepts_writes();
   }
   return waits;
+}
+
+// What a replica applies cannot be refused, and leaves memory only after a checkpoint.
+void MemoryLimit::hold_up_replicas(uint64_t used, uint64_t freed) {
+  constexpr uint64_t kMuchFreed = 256 << 10;  // Less may be only what clients have just read.
+  const uint64_t limit = options_.memory_limit;
+  if (limit == 0 || used <= limit + limit / 16 || exhausted_ || evicts()) return;
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    const bool helps = shard.checkpoint().goes_on() || freed >= kMuchFreed;
+    if (is_replica(shard) && helps) shard.memory_behind = true;
+  }
 }
 
 // Other data can usually be evicted or moved to the device. Once it cannot, only small indexes
@@ -340,10 +362,11 @@ bool MemoryLimit::stops_builds(uint64_t index_bytes) const {
 void MemoryLimit::relieve() {
   const uint64_t limit = options_.memory_limit;
   share_among_shards();
+  for (const auto& hosted : hosted_) hosted->shard.memory_behind = false;
   const Used found = limit > 0 ? host_.used(low_mark(limit)) : Used();
-  work_behind_ = shorten_lists(found) || commits_lag(found);
+  work_behind_ = shorten_backlog(found) || commits_lag(found);
   uint64_t used = found.data + found.padding;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const int64_t now_ns = looked_ns_ = reactor_.clock().mono_ns();
   if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
   if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
   const uint64_t mark = evicts() ? limit : low_mark(limit);
@@ -363,7 +386,13 @@ void MemoryLimit::relieve() {
   full_ = over_ && used - std::min(used, found.padding) > limit;
   far_over_ = full_ && used > limit + index_slack(limit);
   frees_ = freed > 0;
+  hold_up_replicas(used, freed);
   host_.compact(used);
+  const auto has_work = [](const auto& hosted) {
+    return hosted->owed > 0 || hosted->shard.memory_behind;
+  };
+  is_at_rest_ = used <= (shares_out() ? low_mark(limit) : mark) && !frees_ && !holds_up_writes() &&
+                std::ranges::none_of(hosted_, has_work);
 }
 
 }  // namespace holdfast

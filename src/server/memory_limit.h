@@ -3,9 +3,9 @@
 // memory wait while some can be freed, and are refused when none can.
 //
 // Only data count against the limit. What else grows with the load has a share of its own, on top:
-// a checkpoint shortens the lists of changed keys, old entries of the log leave memory, and clients
-// (resp/client_memory.h) and slabs (compaction.h) look after themselves. Writers wait for any of
-// these that falls behind, but nothing is evicted or refused for them.
+// a checkpoint writes out changed keys and change logs, old entries of the log leave memory, and
+// clients (resp/client_memory.h) and slabs (compaction.h) look after themselves. Writers wait for
+// any of these that falls behind, but nothing is evicted or refused for them.
 //
 // The large value that was wanted last stays in memory for a while. If it does not fit, commands
 // are refused: to forget it would make room only until its next command, at the cost of writing and
@@ -73,6 +73,8 @@ class MemoryLimit {
   }
   // Frees memory now, and from now on for as long as there is a limit. REQUIRES: no command runs.
   void watch();
+  // While there is nothing to do, no timer runs, and memory is looked at when a turn ends.
+  void turn_end();
   // Has the shard evict those keys over the next few milliseconds, if it is served here.
   void asked_to_evict(const Shard& shard, const Evict& evict);
   // Forgets the checkpoints that have freed nothing so far, because the next may free more.
@@ -113,8 +115,7 @@ class MemoryLimit {
     // ColdObjects::rounds() and Checkpoint::finished_count() when values were forgotten last.
     uint64_t fruitful_round = 0;
     uint64_t fruitful_checkpoint = 0;
-    uint64_t part_bytes = 0;  // PartStore::bytes() when a checkpoint last wrote many
-    uint64_t owed = 0;        // keys that it was asked to evict, and has not yet
+    uint64_t owed = 0;  // keys that it was asked to evict, and has not yet
   };
 
   struct Wanted {
@@ -135,7 +136,9 @@ class MemoryLimit {
   void relieve();
   void share_among_shards();
   bool commits_lag(const Used& used) const;
-  bool shorten_lists(const Used& used);
+  bool shorten_backlog(const Used& used);
+  void hold_up_replicas(uint64_t used, uint64_t freed);
+  void look_soon();
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
   uint64_t cool_outdated(uint64_t used);
@@ -153,6 +156,9 @@ class MemoryLimit {
   const Host host_;
   std::vector<std::unique_ptr<Hosted>> hosted_;
   TimerId timer_ = 0;
+  int64_t looked_ns_ = 0;
+  bool has_looked_ = false;  // in this turn
+  bool is_at_rest_ = true;
   bool over_ = false;
   bool full_ = false;      // It is over the limit even without Used::padding.
   bool far_over_ = false;  // It is over the limit by more than the indexes' slack.

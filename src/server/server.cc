@@ -145,6 +145,7 @@ Server::~Server() {
 }
 
 void Server::turn_end() {
+  memory_.turn_end();
   admission_.admit();
   for (Shard* shard : shards_.all()) shard->submit();
   for (Devices* devices : hooks_.devices()) {

@@ -49,22 +49,21 @@ std::string ColdObjects::read(DbId db, const Object& object) const {
   return std::move(value.value());
 }
 
-Object* ColdObjects::decode(const Object& cold, std::string_view value) const {
-  if (!cold.is_collection()) return Object::create_string(cold.key(), value, cold.expire_at_ms());
-  ObjectType type;
+Object* ColdObjects::decode(std::string_view key, ObjectType type, std::string_view value,
+                            int64_t expire_at_ms) const {
+  if (type == ObjectType::kString) return Object::create_string(key, value, expire_at_ms);
+  ObjectType found;
   Collection collection;
-  if (!decode_collection(value, keyspace_.limits(), &type, &collection)) return nullptr;
-  if (type == cold.type()) {
-    return Object::create_collection(cold.key(), type, collection, cold.expire_at_ms());
-  }
-  destroy_collection(type, collection);
+  if (!decode_collection(value, keyspace_.limits(), &found, &collection)) return nullptr;
+  if (found == type) return Object::create_collection(key, type, collection, expire_at_ms);
+  destroy_collection(found, collection);
   return nullptr;
 }
 
 // False, and nothing is changed, when the value cannot be decoded.
 bool ColdObjects::take_value(DbId db, const KeyRef& key, ObjectPlace* place,
                              std::string_view value) {
-  Object* warm = decode(**place, value);
+  Object* warm = decode((*place)->key(), (*place)->type(), value, (*place)->expire_at_ms());
   if (warm != nullptr) take_object(db, key, place, warm);
   return warm != nullptr;
 }

@@ -32,8 +32,9 @@ class ColdObjects {
   void set_source(Source source) { source_ = std::move(source); }
   // The value, which stays on the device. Throws ValueUnreadable. REQUIRES: object.cold().
   std::string read(DbId db, const Object& object) const;
-  // An object in no table with the key and expiry of `cold`, and that value; null if it is none.
-  Object* decode(const Object& cold, std::string_view value) const;
+  // An object in no table; null if `value` is none of that type.
+  Object* decode(std::string_view key, ObjectType type, std::string_view value,
+                 int64_t expire_at_ms) const;
   // True once any value was cooled.
   bool may_exist() const { return may_exist_; }
   uint64_t count() const { return count_; }

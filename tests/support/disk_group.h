@@ -145,6 +145,15 @@ class DiskGroup {
       if (node->up()) checkpoint(*node);
     }
   }
+  // Writes more of the log than is kept for a member that is away.
+  void outrun_absent() {
+    step(11'000);  // For so long it could still be reading the log.
+    for (uint64_t bytes = 0; bytes < kEngine.wal_bytes; bytes += 20 * 16'000) {
+      for (int i = 0; i < 20; ++i) put("filler", std::string(16'000, 'f'));
+      step(50);
+      checkpoint_all();
+    }
+  }
   void put(const std::string& key, const std::string& value) {
     Node& node = primary();
     node.replica->command(Effect::put_string(0, node.keyspace().key(key), value, 0));

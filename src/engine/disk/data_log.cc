@@ -91,6 +91,10 @@ Status DataStore::take(const LoggedRecord& record) {
 
 void DataStore::give_back(const Extent& extent) {
   if (shared_.erase(extent.block) != 0) return;
+  if (const auto pin = pins_.find(extent.block); pin != pins_.end()) {
+    pin->second.lock()->dropped = extent;
+    return;
+  }
   // What is free has room on the device. In a file that was copied it may have none of its own yet:
   // zeros take it. Without any it stays taken, as a write to it would end the server.
   const Result<uint64_t> hole = file_.first_hole(extent.offset());

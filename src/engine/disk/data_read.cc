@@ -182,12 +182,34 @@ void DataStore::fetch(ShardId shard, const RecordKey& key, Engine::RecordRead do
   constexpr uint64_t kLong = 16 << 10;
   const auto place = place_of(key);
   HF_ASSERT(place);
-  std::vector<Fetch> alone;
-  const bool waits = key.most_bytes >= kLong && key.most_bytes <= kMaxSmall;
-  (waits ? fetches_ : alone)
-      .push_back({*place, shard, key.db, std::string(key.key), std::move(done)});
-  if (!waits) return read_together(std::move(alone));
+  Fetch fetch{*place, shard, key.db, std::string(key.key), std::move(done)};
+  if (place->segment >= on_device_below_) {
+    return fetch_fresh(*segments_.find(key.ref), std::move(fetch));
+  }
+  if (key.most_bytes < kLong || key.most_bytes > kMaxSmall) {
+    return read_alone(std::move(fetch));
+  }
+  fetches_.push_back(std::move(fetch));
   if (fetches_.size() == 1) post([this] { start_fetches(); });
+}
+
+// A record of the running checkpoint may still be in memory, or on its way to the device.
+void DataStore::fetch_fresh(const Segment& segment, Fetch fetch) {
+  const uint64_t block = segment.extent.block;
+  const auto builder = builders_.find({segment.shard, segment.db});
+  if (builder != builders_.end() && builder->second.block == block) {
+    const RecordPlace& place = fetch.place;
+    const auto blocks =
+        builder->second.buffer.span().subspan(place.first - segment.extent.offset(), place.size);
+    post([done = std::move(fetch.done),
+          image = open_record(place, fetch.shard, {fetch.db, 0, fetch.key}, blocks)] {
+      done(image);
+    });
+  } else if (const auto write = being_written_.find(block); write != being_written_.end()) {
+    write->second.push_back(std::move(fetch));
+  } else {
+    read_alone(std::move(fetch));
+  }
 }
 
 void DataStore::start_fetches() {
@@ -201,6 +223,12 @@ void DataStore::start_fetches() {
     run.push_back(std::move(fetch));
   }
   read_together(std::move(run));
+}
+
+void DataStore::read_alone(Fetch fetch) {
+  std::vector<Fetch> alone;
+  alone.push_back(std::move(fetch));
+  read_together(std::move(alone));
 }
 
 // After an error each is read alone, as only one may be to blame.
@@ -218,7 +246,7 @@ void DataStore::read_together(std::vector<Fetch> fetches) {
           } else if (fetches.size() == 1) {
             one.done(status);
           } else {
-            read_together({one});
+            read_alone(one);
           }
         }
       });

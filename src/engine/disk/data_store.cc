@@ -266,7 +266,9 @@ void DataStore::owes(uint64_t bytes) {
 void DataStore::keep_reserve() {
   const bool was = out_of_space_;
   const uint64_t wanted = wanted_free(), free = extents_.free_blocks();
-  out_of_space_ = free < wanted && !grow(wanted - free);
+  const bool lacks = free < wanted && !grow(wanted - free);
+  if (lacks && break_pins()) return keep_reserve();
+  out_of_space_ = lacks;
   least_free_ = std::min(least_free_, free);
   if (out_of_space_ && !was) {
     log_warning("the device is full: commands that add data are refused until there is room",
@@ -484,9 +486,13 @@ void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
   }
   ++in_flight_;
   in_flight_bytes_ += bytes;
-  writer_->write(extent.offset(), std::move(data), [this, bytes](const Status& status) {
+  being_written_[extent.block];
+  writer_->write(extent.offset(), std::move(data), [this, extent, bytes](const Status& status) {
     --in_flight_;
     in_flight_bytes_ -= bytes;
+    if (auto waiting = being_written_.extract(extent.block)) {
+      for (Fetch& fetch : waiting.mapped()) read_alone(std::move(fetch));
+    }
     written(status);
   });
 }

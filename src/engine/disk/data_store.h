@@ -105,8 +105,10 @@ class DataStore {
   const Segment* next_segment(ShardId shard, uint64_t block) const;
   // Visits those records without waiting. REQUIRES: the segment is on the device, and stays.
   void fetch_segment(const Segment& segment, Engine::RecordVisitor visit, Done done);
-  // As Engine::fetch_record. REQUIRES: the record's segment is on the device.
+  // As Engine::fetch_record.
   void fetch(ShardId shard, const RecordKey& key, Engine::RecordRead done);
+  // As Engine::begin_sweep (data_sweep.cc).
+  std::unique_ptr<RecordSweep> begin_sweep(const std::function<void()>& arrived);
   // As Engine::clean (data_clean.cc).
   void clean(ShardId shard, RecordOwner& owner, Done done);
   // Decodes each live record of the segment, damaged ones too, of which only the key is told, as
@@ -186,6 +188,13 @@ class DataStore {
     AlignedBuffer buffer;
     size_t used = 0;
   };
+  // Keeps the blocks of a segment from being used again, while sweeps have yet to read them.
+  struct Pin {
+    Extent dropped;        // empty: the segment is still there
+    bool lost = false;     // The device was full, so the blocks were freed.
+    bool damaged = false;  // Its refs must not be given to other records.
+  };
+  class Sweep;
   struct Slice;         // of a checkpoint, until all its records have a place
   struct LargeRecord;   // that is being written
   struct LoggedPieces;  // likewise, for the log
@@ -206,6 +215,8 @@ class DataStore {
   std::optional<Extent> allocate(uint64_t blocks);
   bool grow(uint64_t blocks);
   void keep_reserve();
+  std::shared_ptr<Pin> pin(const Segment& segment);
+  bool break_pins();
   uint64_t reserve() const;
   uint64_t wanted_free() const;
   void watch_room();
@@ -249,7 +260,9 @@ class DataStore {
     std::string key;
     Engine::RecordRead done;
   };
+  void fetch_fresh(const Segment& segment, Fetch fetch);
   void start_fetches();
+  void read_alone(Fetch fetch);
   void read_together(std::vector<Fetch> fetches);
   std::optional<RecordPlace> place_of(const RecordKey& key) const;
   Result<std::string> open_record(const RecordPlace& place, ShardId shard, const RecordKey& key,
@@ -290,6 +303,9 @@ class DataStore {
   // First blocks of extents that both the log and a checkpoint hold: as long as one is here, the
   // first of the two to let go of it does not free it.
   std::set<uint64_t> shared_;
+  std::map<uint64_t, std::weak_ptr<Pin>> pins_;  // by the first block of their segments
+  // The fetches that wait for a write of the checkpoint, by the write's first block.
+  std::map<uint64_t, std::vector<Fetch>> being_written_;
   uint64_t in_flight_ = 0;  // writes of the checkpoint
   uint64_t in_flight_bytes_ = 0;
   std::vector<Fetch> fetches_;          // of long records, asked for in this turn

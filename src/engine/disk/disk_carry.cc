@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "engine/disk/disk_engine.h"
+#include "engine/log_group.h"
 
 namespace holdfast {
 
@@ -25,12 +26,6 @@ constexpr size_t kMostPieces = 40;         // their records and the truncation f
 constexpr uint64_t kPieceBytes = 1 << 20;  // at least; to read any entry, all of its piece is read
 constexpr int64_t kIdleNs = kNsPerSecond;
 constexpr ShardId kNobody = UINT32_MAX;  // whose checkpoint changes nothing but the superblock
-
-Seq count_entries(std::string_view entries) {
-  Seq count = 0;
-  for (; !entries.empty(); ++count) entries.remove_prefix(load_fixed<uint32_t>(entries.data()));
-  return count;
-}
 
 }  // namespace
 
@@ -183,6 +178,8 @@ void DiskEngine::carried(Carry& carry) {
   const uint64_t block = carry.groups[0].at.batch.block;
   ShardLog& log = logs_.at(carry.shard);
   log.replace_placed(std::move(carry.groups));
+  // The copy may reach back into entries that were retired while it was being logged.
+  if (log.first() != 0) truncate_retired(carry.shard, log.first() - 1);
   std::set<uint64_t> kept;
   for (const LoggedGroup& group : log.groups()) {
     if (!group.carried) break;

@@ -156,6 +156,7 @@ std::vector<Problem> DiskEngine::problems() const {
 EngineStats DiskEngine::stats() const {
   EngineStats stats = stats_;
   stats.log_bytes = log_bytes();
+  for (const auto& [shard, log] : retired_) stats.log_bytes += retired_log(shard).bytes;
   stats.record_bytes = data_ == nullptr ? 0 : data_->segments().bytes();
   if (wal_ == nullptr) return stats;
   stats.flushes = wal_->stats().flushes;

@@ -48,6 +48,7 @@ bool DiskEngine::finish_writes() {
 
 void DiskEngine::close() {
   carry_.reset();
+  for (auto& [shard, log] : retired_) log.moving = nullptr;
   finish_writes();
   if (wal_ == nullptr) return;
   wal_->bear_witness();  // to all that was acknowledged
@@ -62,6 +63,7 @@ void DiskEngine::close() {
   data_writer_.reset();
   store_ = DiskStore();
   logs_.clear();
+  retired_.clear();
   metas_.clear();
   large_group_.reset();
   spills_.clear();
@@ -233,6 +235,7 @@ void DiskEngine::forward() {
 void DiskEngine::truncate_suffix(ShardId shard, Seq last_kept, Done done) {
   if (refused(done)) return;
   logs_[shard].truncate(last_kept);
+  truncate_retired(shard, last_kept);
   note_log_change(shard);
   auto append = std::make_unique<Append>();
   append->record = {WalRecordType::kTruncate,
@@ -252,6 +255,7 @@ void DiskEngine::release_prefix(ShardId shard, Seq seq, Done done) {
   if (refused(done)) return;
   const auto meta = metas_.find(shard);
   HF_ASSERT(meta != metas_.end() && seq <= meta->second->seq);  // E5
+  release_retired(shard, seq);
   logs_[shard].release(seq);
   note_log_change(shard);
   data_->owes(log_bytes());
@@ -593,6 +597,7 @@ WalPosition DiskEngine::older_wal() const {
 void DiskEngine::trim() {
   uint64_t block = older_wal().block;
   for (const auto& [shard, log] : logs_) block = std::min(block, log.first_block());
+  for (const auto& [shard, log] : retired_) block = std::min(block, log.in_ring.first_block());
   while (!spills_.empty() && spills_.front().block < block) {
     data_->give_back(spills_.front().extent);
     spills_.pop_front();

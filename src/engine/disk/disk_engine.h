@@ -16,6 +16,7 @@
 // first; the log then holds where they are. They are acknowledged when both are durable, in order
 // with all others. A value that went there is a record, which the next checkpoint takes. The log of
 // a shard that can take no checkpoint goes there too, before it blocks the others (disk_carry.cc).
+// So do entries that are kept only for a copy (disk_retired.cc).
 #pragma once
 
 #include <deque>
@@ -96,6 +97,9 @@ class DiskEngine final : public Engine {
   Seq fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes, const LogRead& done) override;
   void truncate_suffix(ShardId shard, Seq last_kept, Done done) override;
   void release_prefix(ShardId shard, Seq seq, Done done) override;
+  void retire_prefix(ShardId shard, Seq seq) override;
+  RetiredLog retired_log(ShardId shard) const override;
+  bool move_retired_log(ShardId shard) override;
   void save_hard_state(ShardId shard, const HardState& state, Done done) override;
   void forget(ShardId shard, Done done) override;
   void write_records(ShardId shard, const std::vector<RecordWrite>& writes,
@@ -114,6 +118,9 @@ class DiskEngine final : public Engine {
   }
   Result<std::string> read_record(ShardId shard, const RecordKey& key) override;
   void fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done) override;
+  std::unique_ptr<RecordSweep> begin_sweep(const std::function<void()>& arrived) override {
+    return data_->begin_sweep(arrived);
+  }
   bool on_device(RecordRef ref) const override;
   Status visit_records(ShardId shard, const RecordVisitor& visit) override;
   Status visit_records_of(ShardId shard, const RecordVisitor& visit,
@@ -154,6 +161,20 @@ class DiskEngine final : public Engine {
     bool ready = true;
   };
   struct Carry;
+  // Retired entries that were moved to the data file. Nothing on the device names them.
+  struct MovedGroup {
+    disk::LoggedGroup entries;
+    disk::SpilledGroup place;
+  };
+  // The retired entries of a shard, which come before those in logs_.
+  struct Retired {
+    std::deque<MovedGroup> moved;
+    uint64_t moved_bytes = 0;
+    disk::ShardLog in_ring;  // the newer ones
+    std::optional<HeldMemory> memory;
+    std::shared_ptr<std::string> moving;  // the first of in_ring, as far as they were read
+    bool cannot_move = false;
+  };
   // A group that was read from the device, and the entry of it that was last asked for.
   struct ReadGroup {
     disk::WalPlace at;
@@ -200,6 +221,13 @@ class DiskEngine final : public Engine {
                       disk::LoggedGroup* group);
   const disk::LoggedRecord* logged_record(ShardId shard, const RecordKey& key, Seq seq,
                                           bool on_device) const;
+  Seq last_logged(ShardId shard) const;
+  bool holds(ShardId shard, Seq from, Seq to) const;
+  const disk::ShardLog* log_with(ShardId shard, Seq seq) const;
+  const MovedGroup* moved_with(ShardId shard, Seq seq) const;
+  void fetch_moved(const MovedGroup& group, const LogFetch& fetch);
+  Result<std::string> entries_of(const disk::LoggedGroup& group, const Result<std::string>& bytes,
+                                 const LogFetch& fetch) const;
   Status visit_group(const disk::LoggedGroup& group, Seq from, const EntryVisitor& visit);
   Result<std::string> read_group(const disk::LoggedGroup& group);
   const disk::LoggedGroup* still_logged(const LogFetch& fetch) const;
@@ -239,6 +267,15 @@ class DiskEngine final : public Engine {
   void log_carried();
   void carried(Carry& carry);
 
+  // disk_retired.cc
+  void release_retired(ShardId shard, Seq seq);
+  void truncate_retired(ShardId shard, Seq last_kept);
+  void count_retired(ShardId shard);
+  bool has_outgrown_data() const;
+  Retired* still_moving(ShardId shard, const std::shared_ptr<std::string>& moving);
+  void move_some(ShardId shard, Seq next);
+  void write_moving(ShardId shard, Seq last);
+
   Reactor& reactor_;
   Disk& disk_;
   Random& random_;
@@ -259,6 +296,7 @@ class DiskEngine final : public Engine {
   std::unique_ptr<disk::Scrub> scrub_;
 
   std::map<ShardId, disk::ShardLog> logs_;
+  std::map<ShardId, Retired> retired_;  // None of them is empty.
   disk::ShardMetas metas_;
   std::map<ShardId, std::pair<Seq, Status>> gaps_;  // while the log is scanned: see recovered()
   std::shared_ptr<ReadGroup> large_group_;          // the last one that was read; null: none lately

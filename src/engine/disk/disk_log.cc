@@ -16,10 +16,6 @@ namespace {
 
 Status not_kept() { return Status::not_found("the log does not hold these entries"); }
 
-bool holds(const ShardLog& log, Seq from, Seq to) {
-  return from != 0 && from <= to && from >= log.first() && to <= log.last();
-}
-
 // Of a group's entries those that are asked for and were not truncated.
 Status append_entries(const LoggedGroup& group, std::string_view bytes, Seq from, Seq to,
                       std::string* out) {
@@ -46,24 +42,74 @@ Result<std::string> join_pieces(std::deque<Result<std::string>> pieces) {
 
 }  // namespace
 
+// --- where an entry is ---
+
+Seq DiskEngine::first_logged(ShardId shard) const {
+  if (const auto found = retired_.find(shard); found != retired_.end()) {
+    const Retired& log = found->second;
+    return log.moved.empty() ? log.in_ring.first() : log.moved.front().entries.first;
+  }
+  const auto found = logs_.find(shard);
+  return found == logs_.end() ? 0 : found->second.first();
+}
+
+Seq DiskEngine::last_logged(ShardId shard) const {
+  const auto log = logs_.find(shard);
+  if (log != logs_.end() && log->second.last() != 0) return log->second.last();
+  const auto found = retired_.find(shard);
+  if (found == retired_.end()) return 0;
+  const Retired& old = found->second;
+  return old.in_ring.last() != 0 ? old.in_ring.last() : old.moved.back().entries.last;
+}
+
+bool DiskEngine::holds(ShardId shard, Seq from, Seq to) const {
+  return from != 0 && from <= to && from >= first_logged(shard) && to <= last_logged(shard);
+}
+
+// Null if the entry is not in the ring.
+const ShardLog* DiskEngine::log_with(ShardId shard, Seq seq) const {
+  const auto has_it = [seq](const ShardLog& log) {
+    return seq >= log.first() && seq <= log.last();
+  };
+  const auto log = logs_.find(shard);
+  if (log != logs_.end() && has_it(log->second)) return &log->second;
+  const auto old = retired_.find(shard);
+  return old != retired_.end() && has_it(old->second.in_ring) ? &old->second.in_ring : nullptr;
+}
+
+const DiskEngine::MovedGroup* DiskEngine::moved_with(ShardId shard, Seq seq) const {
+  const auto old = retired_.find(shard);
+  if (old == retired_.end()) return nullptr;
+  const std::deque<MovedGroup>& moved = old->second.moved;
+  const auto found = std::ranges::partition_point(
+      moved, [seq](const MovedGroup& group) { return group.entries.last < seq; });
+  return found != moved.end() && found->entries.first <= seq ? &*found : nullptr;
+}
+
 // --- waiting for it ---
 
 Status DiskEngine::read_log(ShardId shard, Seq from, Seq to, const EntryVisitor& visit) {
-  const auto found = logs_.find(shard);
-  if (found == logs_.end() || !holds(found->second, from, to)) return not_kept();
+  if (!holds(shard, from, to)) return not_kept();
   reader_->forget();
   Status status;
-  bool more = true;
-  const std::deque<LoggedGroup>& groups = found->second.groups();
-  for (auto at = found->second.at_or_above(from); at != groups.end(); ++at) {
-    const LoggedGroup& group = *at;
-    if (group.first > to || !more || !status.ok()) break;
-    status = visit_group(group, from, [&](Seq seq, std::string_view entry) {
-      return seq <= group.last && (more = seq <= to && visit(seq, entry));
-    });
+  for (bool more = true; more && from <= to && status.ok();) {
+    const MovedGroup* moved = moved_with(shard, from);
+    const LoggedGroup& group =
+        moved != nullptr ? moved->entries : *log_with(shard, from)->at_or_above(from);
+    const auto wanted = [&](Seq seq, std::string_view entry) {
+      return seq < from || (seq <= group.last && (more = seq <= to && visit(seq, entry)));
+    };
+    if (moved == nullptr) {
+      status = visit_group(group, from, wanted);
+    } else {
+      const Result<std::string> bytes = data_->read_spilled(moved->place);
+      status =
+          bytes.ok() ? split_group(group.first, group.last, bytes.value(), wanted) : bytes.status();
+    }
+    from = group.last + 1;
   }
   reader_->forget();
-  return status.ok() ? status : with_place(status);
+  return with_place(status);
 }
 
 // A large group stays in memory for a second, because its reader may come back for each piece of
@@ -113,9 +159,9 @@ Result<std::string> DiskEngine::read_group(const LoggedGroup& group) {
 // Nothing that a group of the log names is written again before the log forgets the group. So a
 // group that is still there, in the same place, when the read is done was there all the time.
 const LoggedGroup* DiskEngine::still_logged(const LogFetch& fetch) const {
-  const auto log = logs_.find(fetch.shard);
-  if (log == logs_.end() || !holds(log->second, fetch.from, fetch.from)) return nullptr;
-  const LoggedGroup& group = *log->second.at_or_above(fetch.from);
+  const ShardLog* log = log_with(fetch.shard, fetch.from);
+  if (log == nullptr) return nullptr;
+  const LoggedGroup& group = *log->at_or_above(fetch.from);
   const bool same = group.placed() && group.at.batch.block == fetch.at.batch.block &&
                     group.at.offset == fetch.at.offset;
   return same ? &group : nullptr;
@@ -123,19 +169,24 @@ const LoggedGroup* DiskEngine::still_logged(const LogFetch& fetch) const {
 
 Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
                           const LogRead& done) {
-  const auto found = logs_.find(shard);
-  if (found == logs_.end() || !holds(found->second, from, to)) {
+  if (!holds(shard, from, to)) {
     done(not_kept());
     return 0;
   }
-  const auto first = found->second.at_or_above(from);
+  if (const MovedGroup* moved = moved_with(shard, from)) {
+    const Seq last = std::min(to, moved->entries.last);
+    fetch_moved(*moved, {shard, from, last, {}, 0, done});
+    return last;
+  }
+  const ShardLog& log = *log_with(shard, from);
+  const auto first = log.at_or_above(from);
   if (!first->placed()) return Engine::fetch_log(shard, from, to, max_bytes, done);
   const uint64_t block = first->at.first_block();
   const uint64_t most = block + blocks_for(max_bytes);
   uint64_t end = first->at.end_block();
   Seq last = first->last;
   uint64_t outside = bytes_outside(*first);
-  for (auto next = first + 1; next != found->second.groups().end(); ++next) {
+  for (auto next = first + 1; next != log.groups().end(); ++next) {
     if (!next->placed() || next->first > to) break;
     outside += bytes_outside(*next);
     if (next->at.end_block() + blocks_for(outside) > most) break;
@@ -154,12 +205,33 @@ Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
   return last;
 }
 
-// The entries are not where they were read. They still exist if they were carried forward.
+// The entries are not where they were read. They still exist if they were moved or carried forward.
 void DiskEngine::fetch_again(const LogFetch& fetch) {
-  const auto log = logs_.find(fetch.shard);
-  const bool held = log != logs_.end() && holds(log->second, fetch.from, fetch.from);
-  if (!held || !log->second.at_or_above(fetch.from)->carried) return fetch.done(not_kept());
+  const ShardLog* log = log_with(fetch.shard, fetch.from);
+  const bool exist = log != nullptr ? log->at_or_above(fetch.from)->carried
+                                    : moved_with(fetch.shard, fetch.from) != nullptr;
+  if (!exist) return fetch.done(not_kept());
   fetch_log(fetch.shard, fetch.from, fetch.to, 1, fetch.done);
+}
+
+void DiskEngine::fetch_moved(const MovedGroup& group, const LogFetch& fetch) {
+  const auto was_read = [this, fetch, extent = group.place.extent](const Result<std::string>& all) {
+    const MovedGroup* same = moved_with(fetch.shard, fetch.from);
+    if (same == nullptr || same->place.extent != extent) return fetch.done(not_kept());
+    fetch.done(entries_of(same->entries, all, fetch));
+  };
+  data_->fetch_spilled(group.place, was_read);
+}
+
+Result<std::string> DiskEngine::entries_of(const LoggedGroup& group,
+                                           const Result<std::string>& bytes,
+                                           const LogFetch& fetch) const {
+  std::string entries;
+  const Status status = bytes.ok()
+                            ? append_entries(group, bytes.value(), fetch.from, fetch.to, &entries)
+                            : bytes.status();
+  if (!status.ok()) return with_place(status);
+  return entries;
 }
 
 // Gives all groups that the reader has in whole, so that no block of the ring is read in vain. What
@@ -179,7 +251,7 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
     const LogFetch& asked = all->fetch;
     if (still_logged(asked) == nullptr) return fetch_again(asked);
     if (still_logged(all->last) == nullptr) {
-      const Seq kept = std::min(asked.to, logs_.at(asked.shard).last());
+      const Seq kept = std::min(asked.to, last_logged(asked.shard));
       fetch_log(asked.shard, asked.from, kept, 1, asked.done);
       return;
     }
@@ -190,7 +262,7 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
   const auto end_run = [&] {
     if (!run.empty()) all->pieces.emplace_back(std::exchange(run, {}));
   };
-  const ShardLog& log = logs_.at(fetch.shard);
+  const ShardLog& log = *log_with(fetch.shard, fetch.from);
   Status status;
   for (auto group = log.at_or_above(fetch.from); group != log.groups().end(); ++group) {
     if (!group->placed() || group->first > fetch.to || group->at.end_block() > fetch.end) break;
@@ -225,12 +297,7 @@ void DiskEngine::fetch_large(const LogFetch& fetch, const WalRecord& record) {
   const LogRead done = [this, fetch](const Result<std::string>& bytes) {
     const LoggedGroup* group = still_logged(fetch);
     if (group == nullptr) return fetch.done(not_kept());
-    std::string entries;
-    const Status status =
-        bytes.ok() ? append_entries(*group, bytes.value(), fetch.from, fetch.to, &entries)
-                   : bytes.status();
-    if (!status.ok()) return fetch.done(with_place(status));
-    fetch.done(std::move(entries));
+    fetch.done(entries_of(*group, bytes, fetch));
   };
   if (record.type == WalRecordType::kLarge) {
     return data_->fetch_logged(std::string(record.payload), done);

@@ -46,6 +46,14 @@ void ShardLog::release(Seq seq) {
   }
 }
 
+void ShardLog::pass_on(Seq seq, ShardLog* older) {
+  while (!groups_.empty() && groups_.front().last <= seq && groups_.front().placed()) {
+    bytes_ -= groups_.front().bytes;
+    older->append(std::move(groups_.front()));
+    groups_.pop_front();
+  }
+}
+
 void ShardLog::replace_placed(std::vector<LoggedGroup> copies) {
   ShardLog moved;
   for (LoggedGroup& copy : copies) moved.append(std::move(copy));

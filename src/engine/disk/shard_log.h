@@ -47,6 +47,8 @@ class ShardLog {
   void truncate(Seq last_kept);
   // Forgets groups that end at or below `seq`.
   void release(Seq seq);
+  // Gives those groups to another log instead, as far as they are on the device.
+  void pass_on(Seq seq, ShardLog* older);
   // Puts `copies` in the place of the groups that are on the device. Entries that were truncated
   // since the copies were made stay so. REQUIRES: the copies hold all entries of those groups.
   void replace_placed(std::vector<LoggedGroup> copies);

@@ -77,7 +77,8 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
   log_.emplace(shard_, begun_ ? pull.at : core.committed());
   log_->keep_behind(log_->at().seq);
   const uint32_t first = begun_ ? std::max<uint32_t>(pull.next, slots_.first) : slots_.first;
-  reader_.emplace(to_read(shard_), ranges_from(first, slots_.last), false);
+  reader_.emplace(to_read(shard_), ranges_from(first, slots_.last), ShardReader::Order::kOfKeys,
+                  false);
   next_ = reader_->place();
   if (!begun_) {
     begin_anew();

@@ -118,7 +118,7 @@ Status PartsLoader::complete(Value& value) {
   } else {
     return undecodable(name);
   }
-  PartStore::StoredHead stored{Hold(*value.parts), head.size};
+  PartStore::StoredHead stored{Hold(*value.parts), head.size, head.mod_seq};
   if (value.log != nullptr) stored.log.emplace(*value.log);
   stored.groups_bytes = groups_memory(*object, keyspace_.limits());
   keyspace_.parts().set_head(ref, stored);

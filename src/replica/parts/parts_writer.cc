@@ -2,6 +2,7 @@
 #include "replica/parts/parts_writer.h"
 
 #include <memory>
+#include <ranges>
 #include <utility>
 
 #include "base/assert.h"
@@ -69,13 +70,33 @@ bool PartsWriter::prepare(DbId db, Object& object) {
     return false;
   }
   if (*changes != nullptr && (*changes)->whole() && !(*changes)->worn(memory)) return false;
-  if (*changes == nullptr || (*changes)->whole()) {
+  // Damage in a base that was begun under another name would not have been traced to this value.
+  if (*changes == nullptr || (*changes)->whole() ||
+      (*changes)->parts().home()->value_key != object.key()) {
     *changes = std::make_unique<ChangeLog>(limits.part_bytes);
+    const ObjectType type = object.type() == ObjectType::kStream ? kPendingLog : object.type();
+    keyspace_.parts().adopt((*changes)->parts(), db, type, object.key());
+    queued_of_base_ = 0;
   }
-  const uint64_t before = (*changes)->parts().bytes();
   extend_base(object);
-  base_bytes_ += (*changes)->parts().bytes() - before;
-  return !(*changes)->whole();
+  if ((*changes)->whole()) return false;
+  queue_base((*changes)->parts());
+  return true;
+}
+
+// A base is written while it is made, so that it is never in memory as a whole. Without a head, its
+// parts are nobody's (V3).
+void PartsWriter::queue_base(Parts& base) {
+  if (base.bytes() < queued_of_base_ + keyspace_.limits().large_bytes) return;
+  queued_of_base_ = base.bytes();
+  engine_.use_parts();
+  const Hold hold(base);
+  std::vector<Part*> fresh;
+  for (Part* part = hold.first(false); part != nullptr && part->ref == 0;
+       part = hold.next(*part, false)) {
+    fresh.push_back(part);
+  }
+  for (Part* part : std::views::reverse(fresh)) queue_.push_back({hold, part});
 }
 
 bool PartsWriter::begin(DbId db, const Object& object) {
@@ -106,10 +127,7 @@ bool PartsWriter::write_some() {
   }
   for (size_t seen = 0; next_ != nullptr && seen < kSliceParts && bytes_.size() < kSliceBytes;
        ++seen, next_ = hold_->next(*next_)) {
-    if (next_->ref == 0) {
-      next_->number = keyspace_.parts().new_number();
-      add(*next_);
-    }
+    if (next_->ref == 0) add(*next_);
     numbers_.add(next_->number);
   }
   write_slice();
@@ -119,13 +137,15 @@ bool PartsWriter::write_some() {
 void PartsWriter::end(RecordRef ref) {
   HF_ASSERT(written_ > 0);
   const auto& [frozen, groups_bytes, head] = values_.front();
-  keyspace_.parts().set_head(ref, {frozen.hold, frozen.head.size, frozen.log, groups_bytes});
+  keyspace_.parts().set_head(
+      ref, {frozen.hold, frozen.head.size, frozen.head.mod_seq, frozen.log, groups_bytes});
   values_.pop_front();
   --written_;
 }
 
 void PartsWriter::add(Part& part) {
   HF_ASSERT(part.data != nullptr);  // V4
+  if (part.ref == 0) part.number = keyspace_.parts().new_number();
   encode_part(part.owner->home()->type, part, part.bytes(), &bytes_);
   slice_.push_back(&part);
   ends_.push_back(bytes_.size());
@@ -144,7 +164,7 @@ void PartsWriter::write_slice() {
     for (size_t i = 0; i < slice_.size() && status.ok(); ++i) {
       keyspace_.parts().set_record(*slice_[i], refs[i]);
     }
-    for (; moved_ > 0; --moved_) moving_.pop_front();
+    for (; taken_ > 0; --taken_) queue_.pop_front();
     slice_.clear();
     ends_.clear();
     bytes_.clear();
@@ -158,16 +178,18 @@ bool PartsWriter::move(Part& part, std::string_view image) {
   if (part.died != Part::kAlive || part.moving) return true;
   if (!keyspace_.parts().warm(part, image)) return false;
   keyspace_.parts().begin_move(part);
-  moving_.push_back({Hold(*part.owner), &part});
+  queue_.push_back({Hold(*part.owner), &part});
+  return true;
+}
+
+bool PartsWriter::write_queued() {
+  if (queue_.empty()) return false;
+  while (taken_ < queue_.size() && bytes_.size() < kSliceBytes) add(*queue_[taken_++].part);
+  write_slice();
   return true;
 }
 
 bool PartsWriter::tidy() {
-  if (!moving_.empty()) {
-    while (moved_ < moving_.size() && bytes_.size() < kSliceBytes) add(*moving_[moved_++].part);
-    write_slice();
-    return true;
-  }
   const bool more = keyspace_.parts().collect(kSliceParts);
   std::vector<RecordWrite> erases;
   for (const PartStore::Released& one : keyspace_.parts().take_released(kSliceParts)) {
@@ -182,12 +204,12 @@ bool PartsWriter::tidy() {
 
 void PartsWriter::reset() {
   lifetime_.renew();
-  base_bytes_ = moved_ = written_ = 0;
+  queued_of_base_ = taken_ = written_ = 0;
   values_.clear();
   hold_ = nullptr;
   next_ = nullptr;
   numbers_ = {};
-  moving_.clear();
+  queue_.clear();
   slice_.clear();
   ends_.clear();
   std::string().swap(bytes_);

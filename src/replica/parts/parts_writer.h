@@ -44,11 +44,11 @@ class PartsWriter {
   // The part is to be written elsewhere. `image`: of its record; empty if that is damaged. False:
   // its bytes are nowhere else.
   bool move(Part& part, std::string_view image);
-  // A step of moving parts and releasing records. False: there was nothing to do.
+  // A step of writing the parts that move, or that a base has so far. False: there are none.
+  bool write_queued();
+  // A step of releasing records. False: there was nothing to do.
   bool tidy();
 
-  // Bytes of the bases that this checkpoint has made.
-  size_t memory() const { return base_bytes_; }
   // The checkpoint has ended.
   void reset();
 
@@ -61,7 +61,7 @@ class PartsWriter {
     uint64_t groups_bytes;
     std::string head = {};
   };
-  struct Moving {
+  struct Queued {
     Hold hold;  // keeps the part from being freed
     Part* part;
   };
@@ -69,6 +69,7 @@ class PartsWriter {
   bool has_many_pending(const Object& object) const;
   bool wants_log(const Object& object) const;
   void prepare_pages(DbId db, Object& object);
+  void queue_base(Parts& base);
   void add(Part& part);
   void write_slice();
 
@@ -76,7 +77,7 @@ class PartsWriter {
   Keyspace& keyspace_;
   const ShardId shard_;
   const Engine::Done done_;
-  size_t base_bytes_ = 0;
+  uint64_t queued_of_base_ = 0;  // bytes of the one that is being made
 
   std::deque<Value> values_;
   size_t written_ = 0;          // so many of them have all their parts written
@@ -84,8 +85,8 @@ class PartsWriter {
   Part* next_ = nullptr;
   PartNumbers numbers_;  // of the parts before it
 
-  std::deque<Moving> moving_;
-  size_t moved_ = 0;  // so many of them are in the slice
+  std::deque<Queued> queue_;
+  size_t taken_ = 0;  // so many of them are in the slice
 
   std::vector<Part*> slice_;
   std::vector<size_t> ends_;  // of their images in bytes_

@@ -38,7 +38,8 @@ void SnapshotSender::begin() {
     return;
   sends_parts_ = host_.links.share_parts(to_, host_.engine.info().parts);
   reader_.emplace(ShardReader::Source{host_.keyspace, host_.cold_values, host_.checkpoint},
-                  ShardReader::all_databases(), sends_parts_, later(&SnapshotSender::gather_later));
+                  ShardReader::all_databases(), ShardReader::Order::kOfDevice, sends_parts_,
+                  later(&SnapshotSender::gather_later));
   // A new primary may send a snapshot before it has applied the renames of its predecessors (N2).
   *copy_ = [this](DbId, const KeyRef&, Seq) {
     if (!gathered_) give_up("a key was renamed meanwhile");
@@ -67,6 +68,7 @@ void SnapshotSender::watch() {
     } else {
       watch();
       begin();
+      close_chunk();  // While the reader passes cold keys, few rows come.
       pump();
     }
   }));
@@ -153,7 +155,9 @@ ShardReader::Verdict SnapshotSender::take(DbId db, const Object& object) {
   const Keyspace& keyspace = host_.keyspace;
   if (sends_parts_ && in_parts(object, keyspace.parts(), keyspace.limits())) {
     FrozenValue value = *freeze(object, keyspace.parts(), keyspace.limits());
-    if (object.has_ref() && !records_are_old()) value.head.mod_seq = host_.committed.last.seq;
+    if (object.has_ref() && value.head.mod_seq == 0 && !records_are_old()) {
+      value.head.mod_seq = host_.committed.last.seq;
+    }
     records_.emplace(value, &last_number_, later(&SnapshotSender::gather_later));
     records_of_ = {db, std::string(object.key())};
     return kLast;
@@ -247,6 +251,8 @@ void SnapshotSender::end(bool installed) {
   chunks_.clear();
   records_.reset();
   brake_.reset();
+  // The reader holds room on the device, and may be the caller.
+  host_.reactor.post(lifetime_.guard([this] { reader_.reset(); }));
   if (installed) {
     catch_ups_.installed(to_);
     const int64_t ns = host_.reactor.clock().mono_ns() - created_ns_;

@@ -34,7 +34,8 @@ WorkMemory work_memory(Server& server) {
   const auto unless_little = [](uint64_t bytes, uint64_t little) {
     return bytes > little ? bytes : 0;
   };
-  const uint64_t lists = server.shards().sum([](Shard& s) { return s.checkpoint().list_memory(); });
+  const uint64_t backlog =
+      server.shards().sum([](Shard& s) { return s.checkpoint().backlog_memory(); });
   const uint64_t buffers =
       server.front().clients().memory().own_bytes() + HeldMemory::total(HeldMemory::kMessage) +
       HeldMemory::total(HeldMemory::kRead) + server.front().tracking().work_memory() +
@@ -42,7 +43,7 @@ WorkMemory work_memory(Server& server) {
       (hooks.gateway_clients != nullptr ? hooks.gateway_clients->memory().own_bytes() : 0);
   work.buffers = unless_little(buffers, kAlways);
   // A copy of what is not committed is on its way to the device.
-  work.checkpoints = HeldMemory::total(HeldMemory::kImage) + unless_little(lists, kAlways) +
+  work.checkpoints = HeldMemory::total(HeldMemory::kImage) + unless_little(backlog, kAlways) +
                      unless_little(uncommitted_bytes(server.shards()), kAlwaysUncommitted);
   for (Shard* shard : server.shards().all()) {
     work.logs += shard->replica()->core().tail().footprint();

@@ -138,7 +138,10 @@ bool Follower::begin_copy(ClientConn& client) {
 
 uint64_t Follower::log_bytes() const {
   uint64_t bytes = 0;
-  for (Shard* shard : shards_) bytes += shard->engine().log_bytes_of(shard->id());
+  for (Shard* shard : shards_) {
+    const Engine& engine = shard->engine();
+    bytes += engine.log_bytes_of(shard->id()) + engine.retired_log(shard->id()).bytes;
+  }
   return bytes;
 }
 
@@ -169,8 +172,8 @@ bool Follower::copy_some(ClientConn& client) {
   bool more = false;
   try {
     more = gathered_sent_ == 0 && copy_->take(&part);
-  } catch (const ValueUnreadable&) {
-    problem_ = "a value cannot be read from the device";
+  } catch (const ValueUnreadable& unreadable) {
+    problem_ = std::string("a value cannot be read from the device: ") + unreadable.what();
     return false;
   }
   if (copy_->spoilt()) {

@@ -116,7 +116,8 @@ bool RdbExport::read_some() {
   Shard& shard = *shards_[shard_];
   const DbId db = shard.keyspace().physical(db_);
   if (!reader_ || reader_->at_end()) {
-    reader_.emplace(to_read(shard), std::vector<ShardReader::Range>{{db}}, true);
+    reader_.emplace(to_read(shard), std::vector<ShardReader::Range>{{db}},
+                    ShardReader::Order::kOfDevice, true);
     reader_->before_renames(std::bind_front(&RdbExport::read_early, this, std::ref(shard)));
   }
   reader_->read([&](DbId, const Object& object) {

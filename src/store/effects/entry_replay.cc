@@ -211,4 +211,16 @@ Status EntryReplay::apply_batch(std::string_view batch) {
   return {};
 }
 
+void visit_cold_values(std::string_view entry, Keyspace& keyspace,
+                       const std::function<void(DbId, const Object&)>& visit) {
+  if (keyspace.cold().count() == 0 || !read_entry_header(entry).ok()) return;
+  (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
+    const bool renames = effect.type == EffectType::kRename;
+    if (!renames && !needs_value(effect.type)) return;
+    const Object* object =
+        keyspace.find(effect.db, renames ? keyspace.key(effect.value) : effect.key);
+    if (object != nullptr && object->cold()) visit(effect.db, *object);
+  });
+}
+
 }  // namespace holdfast

@@ -23,6 +23,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -85,5 +86,9 @@ class EntryReplay {
   uint64_t count_ = 0;
   int64_t log_clock_ms_ = 0;
 };
+
+// Visits the cold objects whose values the entry needs. A damaged entry needs none.
+void visit_cold_values(std::string_view entry, Keyspace& keyspace,
+                       const std::function<void(DbId, const Object&)>& visit);
 
 }  // namespace holdfast

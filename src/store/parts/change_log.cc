@@ -23,10 +23,10 @@ bool ChangeLog::append(EffectType type, std::string_view operands, bool grew) {
   *end++ = static_cast<char>(type);
   end = store_varint(end, operands.size());
   std::memcpy(end, operands.data(), operands.size());
-  const size_t size = static_cast<size_t>(end - open_->data) + operands.size();
-  unwritten_bytes_ += size - open_->size;
-  if (!grew) stale_bytes_ += size - open_->size;
-  parts_->edited(open_, open_->data, size, 0);
+  const size_t added = static_cast<size_t>(end - open_->data) + operands.size() - open_->size;
+  unwritten_bytes_ += added;
+  if (!grew) stale_bytes_ += added;
+  parts_->logged(*open_, added);
   return begins;
 }
 

@@ -144,10 +144,11 @@ std::optional<FrozenValue> freeze(const Object& object, const PartStore& store,
                                   const CollectionLimits& limits) {
   if (!in_parts(object, store, limits)) return std::nullopt;
   Head head{object.type(), object.mod_seq(), object.expire_at_ms(), 0, {}};
+  const PartStore::StoredHead* stored = store.head(object.ref());
+  if (stored != nullptr) head.mod_seq = stored->mod_seq;
   if (object.cold()) {
-    const PartStore::StoredHead& stored = *store.head(object.ref());
-    head.size = stored.size;
-    return FrozenValue{std::move(head), stored.hold};
+    head.size = stored->size;
+    return FrozenValue{std::move(head), stored->hold};
   }
   head.size = object.is_collection() ? collection_type(object.type()).size(object.collection())
                                      : object.string_size();

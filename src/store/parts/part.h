@@ -81,6 +81,7 @@ struct Part : PartLink, PartLabel {
   uint32_t room = 0;                 // bytes of its memory in front of `data`
   bool moving = false;               // its record is being written anew
   bool fetching = false;
+  bool unwritten = false;  // it counts for PartStore::unwritten_bytes()
   enum Kept : uint8_t { kNo, kWanted, kRecent } kept = kNo;  // in which list of its PartStore
   bool read_ahead = false;  // the parts that follow it were asked for
 

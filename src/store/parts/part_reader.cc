@@ -10,18 +10,22 @@ namespace holdfast {
 bool PartReader::ready() {
   while (unasked_ != nullptr && asked_bytes_ < kAheadBytes && asked_.size() < kAheadParts) {
     Part& part = *std::exchange(unasked_, hold_.next(*unasked_, forward_));
-    const auto asked = asked_.emplace_back(std::make_shared<Asked>(Asked{&part}));
     asked_bytes_ += part.size;
-    if (part.data != nullptr || hold_.lost()) continue;
-    asked->on_its_way = true;
-    hold_.parts().home()->store->fetch(
-        part, lifetime_.guard([asked, arrived = arrived_](Result<std::string> bytes) {
-          asked->on_its_way = false;
-          if (bytes.ok()) asked->bytes = std::move(bytes.value());
-          if (arrived) arrived();
-        }));
+    fetch(asked_.emplace_back(std::make_shared<Asked>(Asked{&part})));
   }
+  fetch(asked_.front());  // It may have left memory since.
   return !asked_.front()->on_its_way;
+}
+
+void PartReader::fetch(const std::shared_ptr<Asked>& asked) {
+  if (asked->fetched || asked->part->data != nullptr || hold_.lost()) return;
+  asked->fetched = asked->on_its_way = true;
+  hold_.parts().home()->store->fetch(
+      *asked->part, lifetime_.guard([asked, arrived = arrived_](Result<std::string> bytes) {
+        asked->on_its_way = false;
+        if (bytes.ok()) asked->bytes = std::move(bytes.value());
+        if (arrived) arrived();
+      }));
 }
 
 PartReader::Taken PartReader::take() {

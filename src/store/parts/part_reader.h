@@ -44,9 +44,11 @@ class PartReader {
 
   struct Asked {
     Part* part;
-    bool on_its_way = false;
+    bool fetched = false, on_its_way = false;
     std::string bytes = {};  // empty: they are in the part, or could not be fetched
   };
+
+  void fetch(const std::shared_ptr<Asked>& asked);
 
   const Hold hold_;
   const std::function<void()> arrived_;

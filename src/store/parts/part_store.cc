@@ -84,6 +84,8 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   unlist(part);
   if (part.data == nullptr) {
     if (is_page(part)) ++cold_count_;
+  } else if (uncount(part)) {
+    forget_bytes(part);
   } else if (!is_page(part) || part.died != Part::kAlive) {
     part.go_before(spent_);
   } else if (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes()) {
@@ -91,6 +93,13 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   } else {
     part.go_before(written_);
   }
+}
+
+bool PartStore::uncount(Part& part) {
+  if (!std::exchange(part.unwritten, false)) return false;
+  HF_ASSERT(unwritten_bytes_ >= part.size);
+  unwritten_bytes_ -= part.size;
+  return true;
 }
 
 void PartStore::begin_move(Part& part) {
@@ -128,6 +137,7 @@ void PartStore::forget(DbId db) {
   std::erase_if(adopted_, [&](Parts* parts) {
     if (!is_its(*parts)) return false;
     for (Part* part = parts->first_; part != nullptr; part = part->next) {
+      uncount(*part);
       if (part->ref != 0) release(*part);
     }
     parts->home_->store = nullptr;

@@ -5,7 +5,8 @@
 //   V1  a head and its parts show the value after exactly one entry, the head's mod_seq.
 //   V2  parts are written before their head, and released only after a head without them.
 //   V3  a start releases the parts that no head names. A part that is missing is damage.
-//   V4  the bytes of a part leave memory only when a finished checkpoint has its record.
+//   V4  the bytes of a page leave memory only when a finished checkpoint has its record. Those of
+//       a change log go as soon as they have a record, because their value is in memory too.
 //   V5  every page that an effect needs is in memory before the effect begins.
 //
 // Threads: the keyspace's.
@@ -45,6 +46,7 @@ class PartStore {
   struct StoredHead {
     Hold hold;
     uint64_t size;                 // Head::size
+    Seq mod_seq;                   // likewise
     std::optional<Hold> log = {};  // of a stream's pending entries
     uint64_t groups_bytes = 0;     // see groups_memory() in in_parts.h
   };
@@ -134,6 +136,8 @@ class PartStore {
   // --- memory ---
   uint64_t count() const { return by_ref_.size(); }
   uint64_t bytes() const { return bytes_; }
+  // Of the parts of change logs that have no record yet.
+  uint64_t unwritten_bytes() const { return unwritten_bytes_; }
   uint64_t cold_count() const { return cold_count_; }  // of pages
   // Gives the bytes to a part that is on the device only; false if the image is not its own.
   bool warm(Part& part, std::string_view image);
@@ -176,6 +180,7 @@ class PartStore {
   void leave(Parts& parts) { adopted_.erase(&parts); }
   void sweep_soon(std::shared_ptr<Parts> parts) { to_sweep_.push_back(std::move(parts)); }
   void died(Part& part);
+  bool uncount(Part& part);
   void release(Part& part);
   void load(Part& part);
   std::string read(const Part& part) const;
@@ -205,7 +210,7 @@ class PartStore {
   bool withholds_ = false;
   bool defers_reads_ = false;
   uint64_t bytes_ = 0;  // of by_ref_
-  uint64_t dead_bytes_ = 0;
+  uint64_t dead_bytes_ = 0, unwritten_bytes_ = 0;
   std::deque<std::shared_ptr<Parts>> to_sweep_;
 
   // Parts that have both a record and their bytes are in one of these lists, the oldest first.

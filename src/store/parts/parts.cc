@@ -62,6 +62,13 @@ bool Parts::seen(const Part& part) const {
   return std::ranges::any_of(held_, [&](uint64_t at) { return part.born <= at && at < part.died; });
 }
 
+void Parts::logged(Part& part, size_t bytes) {
+  edited(&part, part.data, part.size + bytes, 0);
+  if (store() == nullptr) return;
+  part.unwritten = true;
+  store()->unwritten_bytes_ += bytes;
+}
+
 void Parts::drop(Part* part) {
   --count_;
   bytes_ -= part->size;
@@ -75,6 +82,7 @@ void Parts::discard(Part* part) {
   if (to_compact_ == part) to_compact_ = part->next;
   (part->prev == nullptr ? first_ : part->prev->next) = part->next;
   (part->next == nullptr ? last_ : part->next->prev) = part->prev;
+  if (part->unwritten) store()->uncount(*part);
   if (part->ref != 0 && store() != nullptr) store()->release(*part);
   if (part->data != nullptr) slabs::free(part->memory());
   delete part;

@@ -64,6 +64,8 @@ class Parts : public std::enable_shared_from_this<Parts> {
     part->size = static_cast<uint32_t>(size);
     part->count = static_cast<uint32_t>(count);
   }
+  // A change log has added so many bytes to the part.
+  void logged(Part& part, size_t bytes);
   void drop(Part* part);
   // The value is gone. What is left of it is freed in steps.
   static void let_go(std::shared_ptr<Parts> parts);

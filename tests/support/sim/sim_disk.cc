@@ -263,6 +263,7 @@ void SimDisk::leave_room(uint64_t bytes) {
 Status SimDisk::read(SimInode& inode, uint64_t offset, std::span<char> out) {
   std::lock_guard lock(mutex_);
   ++reads_;
+  read_bytes_ += out.size();
   for (const auto& range : inode.bad_ranges) {
     if (overlaps(range, offset, out.size()))
       return Status::from_errno(at("read", inode, offset), EIO);

@@ -24,6 +24,8 @@
 //    there when it begins or when it completes; stall_until(): no write completes before that time;
 //    hold_reads(): no asynchronous read of at least so many bytes does;
 //  - set_speed(): a file takes so many bytes of asynchronous writes a second, one after another;
+//  - be_in_cloud(): asynchronous reads and writes of all files share 3,000 operations and 125 MB a
+//    second, and each takes 1 ms more;
 //  - misdirect_next_write(): the next write to a file goes to another place in it and says ok.
 //
 // Directories themselves are durable at once (see make_directory). Threads: any (one lock), but
@@ -72,6 +74,7 @@ class SimDisk final : public Disk {
   uint64_t changes() const { return changes_; }
   // Reads so far, and those whose caller waited for them.
   uint64_t reads() const { return reads_; }
+  uint64_t read_bytes() const { return read_bytes_; }
   uint64_t waited_reads() const { return waited_reads_; }
   // `hook` gets the size of each read whose caller waits for it.
   void on_waited_read(std::function<void(size_t bytes)> hook) { on_waited_read_ = std::move(hook); }
@@ -97,6 +100,7 @@ class SimDisk final : public Disk {
   void keep_holes() { keeps_holes_ = true; }
   void set_delay(int64_t max_ms) { delays_ = static_cast<uint64_t>(max_ms) + 1; }
   void set_speed(uint64_t bytes) { speed_ = bytes; }  // 0: any
+  void be_in_cloud() { in_cloud_ = true; }
   void stall_until(int64_t mono_ns) { stalled_until_ns_ = mono_ns; }
   void hold_reads(uint64_t bytes) { held_reads_ = bytes; }
   void misdirect_next_write(const std::string& path);
@@ -151,7 +155,7 @@ class SimDisk final : public Disk {
   uint64_t fail_sync_in_ = 0;  // 0: never
   bool sync_lies_ = false;
   uint64_t changes_ = 0;
-  std::atomic<uint64_t> reads_ = 0, waited_reads_ = 0;
+  std::atomic<uint64_t> reads_ = 0, read_bytes_ = 0, waited_reads_ = 0;
   std::function<void(size_t)> on_waited_read_;
   std::atomic<uint64_t> refused_reserves_ = 0;
   std::optional<uint64_t> changes_left_;
@@ -159,6 +163,8 @@ class SimDisk final : public Disk {
   bool powered_ = true;
   uint64_t delays_ = 4;  // of asynchronous calls: 0 to 3 ms
   uint64_t speed_ = 0;
+  bool in_cloud_ = false;
+  int64_t busy_until_ns_ = 0;  // in the cloud
   int64_t stalled_until_ns_ = 0;
   uint64_t held_reads_ = UINT64_MAX;  // bytes, at least
 };

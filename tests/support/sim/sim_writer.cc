@@ -18,13 +18,22 @@ SimWriter::~SimWriter() {
   }
 }
 
+int64_t SimWriter::delay_ms_of(uint64_t bytes) {
+  constexpr int64_t kNsPerOperation = kNsPerSecond / 3000, kNsPerByte = 8;
+  if (!disk_.in_cloud_) return static_cast<int64_t>(disk_.random_.below(disk_.delays_));
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  disk_.busy_until_ns_ = std::max(disk_.busy_until_ns_, now_ns) +
+                         std::max(kNsPerOperation, static_cast<int64_t>(bytes) * kNsPerByte);
+  return 1 + (disk_.busy_until_ns_ - now_ns) / kNsPerMs;
+}
+
 void SimWriter::write(uint64_t offset, AlignedBuffer data, Done done) {
   HF_ASSERT(offset % kBlock == 0);
   const uint64_t number = next_++;
   Write& write = writes_[number];
   write.status = disk_.begin_write(*inode_, offset, data.span(), generation_, &write.change);
   write.done = std::move(done);
-  auto delay_ms = static_cast<int64_t>(disk_.random_.below(disk_.delays_));
+  int64_t delay_ms = delay_ms_of(data.span().size());
   if (disk_.speed_ > 0) {
     const int64_t now_ns = reactor_.clock().mono_ns();
     const auto needed_ns = static_cast<int64_t>(data.span().size() * kNsPerSecond / disk_.speed_);
@@ -54,7 +63,7 @@ void SimWriter::complete(uint64_t number) {
 void SimWriter::read(uint64_t offset, size_t size, ReadDone done) {
   HF_ASSERT(offset % kBlock == 0 && size % kBlock == 0 && size > 0);
   const uint64_t number = next_++;
-  const auto delay = static_cast<int64_t>(disk_.random_.below(disk_.delays_));
+  const int64_t delay = delay_ms_of(size);
   Read& read = reads_[number];
   read.offset = offset;
   read.data = AlignedBuffer(size);

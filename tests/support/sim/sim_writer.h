@@ -40,6 +40,7 @@ class SimWriter final : public BlockWriter {
     TimerId timer = 0;
   };
 
+  int64_t delay_ms_of(uint64_t bytes);
   void complete_in_time(uint64_t number);  // not while the disk stalls
   void complete(uint64_t number);
   void complete_read_in_time(uint64_t number);  // not while it is held

@@ -495,9 +495,10 @@ TEST_CASE("parts: a new member gets a value part by part while it changes" *
     uint64_t added = 0;
     for (int round = 0; round < 3; ++round) {
       while (added < 2000 * uint64_t(round + 1)) add(*primary.replica, type, added++);
-      group.step(11'000);
+      group.step(50);
       group.checkpoint_all();
     }
+    group.outrun_absent();
     group.cool(primary);
     size_t largest = 0;
     group.change = [&](Message* message) {

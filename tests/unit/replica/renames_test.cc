@@ -344,13 +344,9 @@ TEST_CASE("renames: members agree through restarts, snapshots and handovers" *
       node.disk.crash();
       node.replica.reset();
       node.engine.reset();
-      if (round % 3 == 0) {  // The log lets go of what that member lacks.
+      if (round % 3 == 0) {
         group.load = false;
-        for (int i = 0; i < 3; ++i) {
-          group.put("round", std::to_string(i));
-          group.step(i == 0 ? 11'000 : 50);
-          group.checkpoint_all();
-        }
+        group.outrun_absent();
         group.load = true;
       }
       group.start(node);

@@ -41,11 +41,7 @@ TEST_CASE("required format: every member has it, whether by the log or by a snap
   group.step(200);
   for (const auto& [id, node] : group.nodes)
     CHECK(format_after_crash(node->disk) == (node->up() ? 3 : 2));
-  for (int round = 0; round < 3; ++round) {
-    group.put("k", "w");
-    group.step(11'000);
-    group.checkpoint_all();
-  }
+  group.outrun_absent();
   group.start(late);
   group.check_same();
   for (const auto& [id, node] : group.nodes) CHECK(format_after_crash(node->disk) == 3);

@@ -171,6 +171,17 @@ class World {
     checkpoint(a());
     REQUIRE(a().core().tail().base().seq > 10);
   }
+  // B misses more of the log than A keeps for it.
+  void fill_without_b() {
+    const uint64_t usual = std::exchange(checkpoint_log_bytes, 512 << 10);
+    restart(a());
+    checkpoint_log_bytes = usual;
+    a().replica->empties_slots = false;  // That could leave little to be sent.
+    auto away = std::move(nodes[2]);
+    nodes.erase(2);
+    fill();
+    nodes[2] = std::move(away);
+  }
   void put_large(uint64_t i) {
     RandomReplica& replica = *a().replica;
     const std::string key = "large" + std::to_string(i);
@@ -245,10 +256,7 @@ TEST_CASE_TEMPLATE("snapshot: who was far behind forgets what it had", M, MEDIA)
   world.check_same();  // by the log
   CHECK(world.b().starts == 1);
   CHECK(world.chunks == 0);
-  auto away = std::move(world.nodes[2]);
-  world.nodes.erase(2);
-  world.fill();
-  world.nodes[2] = std::move(away);
+  world.fill_without_b();
   world.check_same();
   CHECK(world.installed());
   CHECK(world.b().starts == 1);
@@ -262,10 +270,7 @@ TEST_CASE("snapshot: one that was not finished leaves a shared store what it had
   world.check_same();
   world.checkpoint(world.b());
   const Model own = contents(world.b().replica->keyspace);
-  auto away = std::move(world.nodes[2]);
-  world.nodes.erase(2);
-  world.fill();
-  world.nodes[2] = std::move(away);
+  world.fill_without_b();
   world.load = false;
   world.lose_end = true;
   REQUIRE(world.until([&] { return world.chunks > 8; }, 20'000));
@@ -289,12 +294,7 @@ TEST_CASE("snapshot: writes that wait for the member that it is for do not hold 
   const NodeId first = group.primary().id, behind = first % 3 + 1, other = behind % 3 + 1;
   group.stop(*group.nodes[behind]);
   for (int i = 0; i < 300; ++i) group.put("key" + std::to_string(i), std::string(1000, 'v'));
-  group.step(12'000);  // so long the log is kept for who is away
-  for (int i = 0; i < 4; ++i) {
-    group.put("more", std::to_string(i));
-    group.step(50);
-    group.checkpoint(group.primary());
-  }
+  group.outrun_absent();
   bool begun = false;
   group.change = [&](Message* message) {
     if (message->from.node == other || message->to.node == other) return !begun;
