@@ -1,6 +1,7 @@
 // See record_loader.h.
 #include "replica/record_loader.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/log.h"
@@ -165,6 +166,10 @@ void RecordLoader::loaded(DbId db, RecordRef ref, Object& object) {
   object.set_used(false);  // nobody has asked for it
   if (ref != 0 && object.mod_seq() <= covered_) {
     object.set_ref(ref);
+    if (!values_stay_) {
+      lowest_ = std::min(lowest_, ref);
+      highest_ = std::max(highest_, ref);
+    }
   } else if (ref != 0) {
     newer_.push_back({db, std::string(object.key()), ref});
   }
@@ -176,17 +181,27 @@ void RecordLoader::count_bytes(uint64_t bytes) {
   if (bytes_since_asked_ >= kAskBytes) make_room();
 }
 
+// Values that were loaded together lie together in memory. Each round forgets another quarter of
+// them, because forgetting some of all would leave every slab half empty, and nothing compacts
+// slabs during a start.
+RecordRef RecordLoader::first_to_cool() const {
+  const uint64_t quarters = keyspace_.cold().rounds() - first_round_ + 1;
+  if (quarters >= 4 || highest_ == 0) return 0;
+  return highest_ - (highest_ - lowest_) / 4 * quarters;
+}
+
 void RecordLoader::make_room() {
   const uint64_t wanted = std::exchange(bytes_since_asked_, 0);
   if (none_left_ || !memory_is_short_ || !memory_is_short_()) return;
   values_stay_ = true;
   parts_.keep_no_bytes();
   // All that is loaded has a record on the device, and none of it was used.
-  const uint64_t last_round = keyspace_.cold().rounds() + 2;
+  const uint64_t last_round = std::max(keyspace_.cold().rounds(), first_round_ + 3) + 2;
   uint64_t freed = keyspace_.parts().cool(wanted, true);
   int steps = 0;
   while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {
-    freed += keyspace_.cold().cool_some([](const Object&) { return true; });
+    const RecordRef first = first_to_cool();
+    freed += keyspace_.cold().cool_some([first](const Object& one) { return one.ref() >= first; });
     ++steps;
   }
   while (keyspace_.garbage().collect(UINT32_MAX)) continue;  // no turn ends during a start

@@ -75,6 +75,7 @@ class RecordLoader {
   Status finish_parts(std::vector<MissingRecord>* damaged);
   void count_bytes(uint64_t bytes);
   void make_room();
+  RecordRef first_to_cool() const;
   Result<Object*> load(const Record& record, const KeyRef& key, std::string_view image);
 
   Keyspace& keyspace_;
@@ -86,6 +87,8 @@ class RecordLoader {
   uint64_t bytes_since_asked_ = kAskBytes;  // the first one is asked for
   bool values_stay_ = false;
   bool none_left_ = false;  // a round found no value to forget, and none has come since
+  RecordRef lowest_ = UINT64_MAX, highest_ = 0;  // of the values that were loaded into memory
+  const uint64_t first_round_ = keyspace_.cold().rounds();
   std::vector<Newer> newer_;
   std::map<Name, std::vector<RecordRef>> doubles_;  // records of keys that were loaded already
   uint64_t count_ = 0;

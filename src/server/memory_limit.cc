@@ -156,13 +156,19 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
+  // A checkpoint that began since would have found it. Others may change a backup without end.
+  const bool looked = checkpoint.finished_count() >= hosted.fruitful_checkpoint + 2;
+  // What those have written is found only by two whole rounds, which take long among many keys.
+  const uint64_t finished = checkpoint.finished_count();
+  if (std::exchange(hosted.checkpoints, finished) != finished &&
+      finished <= hosted.fruitful_checkpoint + 2) {
+    hosted.fruitful_round = keyspace.cold().rounds() + 1;
+  }
   const bool fruitless = keyspace.cold().rounds() >= hosted.fruitful_round + 2;
   // What was changed since the last checkpoint can only be forgotten after the next one.
   const bool changed = shard.changes_since_checkpoint() > 0;
   const bool much =
       shard.engine().log_bytes_of(shard.id()) > options_.memory_limit / kCheckpointShare;
-  // A checkpoint that began since would have found it. Others may change a backup without end.
-  const bool looked = checkpoint.finished_count() >= hosted.fruitful_checkpoint + 2;
   const bool futile = looked && wanted_.bytes > 0 &&
                       reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
   // A checkpoint covers only what is committed, and the rest may wait long for other members.
@@ -337,8 +343,10 @@ void MemoryLimit::hold_up_replicas(uint64_t used, uint64_t freed) {
   if (limit == 0 || used <= limit + limit / 16 || exhausted_ || evicts()) return;
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
-    const bool helps = shard.checkpoint().goes_on() || freed >= kMuchFreed;
-    if (is_replica(shard) && helps) shard.memory_behind = true;
+    Checkpoint& checkpoint = shard.checkpoint();
+    if (!is_replica(shard) || shard.failed()) continue;
+    if (freed < kMuchFreed && shard.commit_seq() > checkpoint.finished_seq()) checkpoint.start();
+    if (freed >= kMuchFreed || checkpoint.goes_on()) shard.memory_behind = true;
   }
 }
 

@@ -115,7 +115,8 @@ class MemoryLimit {
     // ColdObjects::rounds() and Checkpoint::finished_count() when values were forgotten last.
     uint64_t fruitful_round = 0;
     uint64_t fruitful_checkpoint = 0;
-    uint64_t owed = 0;  // keys that it was asked to evict, and has not yet
+    uint64_t checkpoints = 0;  // that had finished at the last look
+    uint64_t owed = 0;         // keys that it was asked to evict, and has not yet
   };
 
   struct Wanted {

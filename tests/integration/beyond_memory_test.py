@@ -76,6 +76,19 @@ def test_many_large_hashes_keep_the_bound_also_at_a_start():
                         [noise(n + 1, 1000) for n in (0, 149)])
 
 
+def test_a_million_cold_keys_cause_no_refusal_and_no_excess_at_a_start():
+    with Server("memory.limit=160mb") as server:
+        with server.client() as c:
+            for part in range(13):
+                wait_for("room", lambda: c("DEBUG", "POPULATE", 100_000, f"session:{part}", 500))
+            for number in range(60):
+                fill_hash(c, number)
+            send(c, (("HSET", f"hash:{i % 60}", i, "new") for i in range(400)), 1)
+        server.stop()
+        server.start()
+        check_peak(server, 160)
+
+
 def test_a_backup_of_cold_values_ends_although_the_log_goes_round(tmp_path):
     keys = 100_000
     with Server("memory.limit=16mb", "engine.wal_bytes=8mb") as server, cloud_disk() as slow:

@@ -46,7 +46,7 @@ Function* next(const char* name) {
 extern "C" {
 
 // Puts a timeout in front of the one operation that is being submitted.
-int io_uring_submit(io_uring* ring) noexcept {
+int io_uring_submit(io_uring* ring) {
   static const auto real = next<int(io_uring*)>("io_uring_submit");
   if (ring->sq.sqe_tail - ring->sq.sqe_head != 1) return real(ring);
   io_uring_sqe* first = &ring->sq.sqes[ring->sq.sqe_head & ring->sq.ring_mask];
