@@ -34,7 +34,7 @@ KeptLog::Wanted KeptLog::wanted() const {
   for (const PeerStatus& peer : core.peer_status()) {
     const bool follows = peer.state == "replicating" && now_ns - peer.heard_ns < kSilenceNs;
     if (follows) wanted.by_copies = std::min(wanted.by_copies, peer.next - 1);
-    const Seq has = peer.durable == 0 ? std::min(base, led_from_) : peer.durable;
+    const Seq has = peer.durable == 0 ? led_from_ : peer.durable;
     if (has >= base && peer.state != "snapshot" && core.role() == Role::kPrimary) {
       wanted.by_members = std::min(wanted.by_members, has);
     }

@@ -166,7 +166,7 @@ void RecordLoader::loaded(DbId db, RecordRef ref, Object& object) {
   object.set_used(false);  // nobody has asked for it
   if (ref != 0 && object.mod_seq() <= covered_) {
     object.set_ref(ref);
-    if (!values_stay_) {
+    if (!values_stay_ && object.memory() >= object.key().size() + ColdObjects::kMinBytes) {
       lowest_ = std::min(lowest_, ref);
       highest_ = std::max(highest_, ref);
     }
@@ -196,7 +196,8 @@ void RecordLoader::make_room() {
   values_stay_ = true;
   parts_.keep_no_bytes();
   // All that is loaded has a record on the device, and none of it was used.
-  const uint64_t last_round = std::max(keyspace_.cold().rounds(), first_round_ + 3) + 2;
+  const uint64_t last_round =
+      (first_to_cool() == 0 ? keyspace_.cold().rounds() : first_round_ + 3) + 2;
   uint64_t freed = keyspace_.parts().cool(wanted, true);
   int steps = 0;
   while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {

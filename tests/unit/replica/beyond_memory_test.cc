@@ -126,6 +126,7 @@ TEST_CASE("sweep: the keys of records that cannot be read are found, and none is
     store.read(reader, false);
     const RecordRef ref = keyspace.find(0, keyspace.key(name(7)))->ref();
     keyspace.find_value(0, keyspace.key(name(7)));
+    REQUIRE(disk.open("store/data", {}).value()->sync().ok());
     disk.rot("store/data", disk::offset_of(ref) + 34, 1);
     if (changes) {
       store.put(name(7), 10);
@@ -142,11 +143,11 @@ TEST_CASE("kept log: a reader keeps its log while the ring goes round, until it 
   for (const int rounds : {1, 4}) {
     SimDisk disk(5);
     ColdStore store(disk, 1 << 20);
-    const uint64_t used = store.used_bytes();
     const Seq first = store.shard.last_seq() + 1;
     auto reader = std::make_unique<LogReader>(store.shard, store.shard.replica()->core().last());
     for (int round = 0; round < rounds; ++round) store.overwrite();
     store.reactor.run_for(500);
+    store.shard.replica()->shrink_log(0);
     Seq next = first;
     const auto count = [&next](const EntryHeader& header, std::string_view) {
       return header.seq == next++;
@@ -161,7 +162,9 @@ TEST_CASE("kept log: a reader keeps its log while the ring goes round, until it 
     reader.reset();
     for (int i = 0; i < 4; ++i) store.checkpoint();
     CHECK(store.engine.retired_log(0).bytes == 0);
-    CHECK(store.used_bytes() < used * 3 / 2);
+    const uint64_t of_records = store.number(EnginePart::kSegments, "bytes") +
+                                store.number(EnginePart::kSegments, "waiting_to_be_freed_bytes");
+    CHECK(store.used_bytes() < disk::kRegionOffset + of_records + (256 << 10));
   }
 }
 
@@ -289,6 +292,7 @@ TEST_CASE("change logs: a base leaves memory while it is made, and can be read m
   CHECK(keyspace.parts().unwritten_bytes() > 100);
   store.erase("first");
   reader.reset();
+  while (keyspace.garbage().collect(1000)) continue;
   store.checkpoint();
   CHECK(keyspace.parts().unwritten_bytes() == 0);
 }
