@@ -175,7 +175,9 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   const bool covers_more = shard.commit_seq() > checkpoint.finished_seq();
   if (!checkpoint.running() && covers_more && (fruitless || much) && !futile) checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
-  if (!fruitless || may_find || shard.cold_values().frees_soon()) *exhausted = false;
+  // The buffers of reads count as data until they have arrived.
+  const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;
+  if (!fruitless || may_find || passes) *exhausted = false;
   return freed;
 }
 
