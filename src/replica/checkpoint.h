@@ -53,7 +53,7 @@ class Checkpoint : private RecordOwner {
   void begin_tracking(Seq seq);
 
   bool running() const { return running_; }
-  // It runs, and needs nothing but time to end.
+  // Whether a checkpoint runs that waits neither for commits nor for room on the device.
   bool goes_on() const { return running_ && !waits_for_commit_ && !engine_.out_of_space(); }
   Seq finished_seq() const { return finished_seq_; }
   int64_t finished_wall_ms() const { return finished_wall_ms_; }

@@ -117,7 +117,7 @@ struct StreamGroup {
   // `visit` returns false. No other entry has been pending since before the time that it returns.
   int64_t visit_idle(int64_t now_ms, int64_t min_idle_ms,
                      const std::function<bool(const StreamId&)>& visit) const;
-  // These keep `tags` and `claim_order` in step with `pending`.
+  // index() and unindex() keep `tags` and `claim_order` in step with `pending`.
   void index(const StreamId& id, const StreamPending& entry);
   void unindex(const StreamId& id, const StreamPending& entry);
 };
