@@ -31,6 +31,8 @@ few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appe
 documents JSON documents beside strings and Kvrocks, indexes at two sizes, and vectors
 queues    a queue that is larger than memory, and other large values, beside Redis and Kvrocks; not
           by default, because it needs 30 GB of disk
+tiered    five times more data than memory: upkeep on cloud disks, and cold hashes beside Kvrocks;
+          not by default, because it takes half an hour
 overload  a group and three shards under 2 and 10 times the writes that they can serve, and LREM
           in a backlog; not by default, because it takes a quarter of an hour
 rollback  processor time of a transaction with transaction.rollback and without; not by default
@@ -49,7 +51,7 @@ Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N]
        [--against PROGRAM] [--restart-keys N] [--restart-tail-mb N] [--restart-runs N]
        [--restart-cached] [--latency-seconds N] [--memory-keys N] [--skip-memory]
        [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR]
-       [options of sections documents and queues]
+       [options of sections documents, queues and tiered]
 """
 import argparse
 import os
@@ -82,13 +84,14 @@ from benchmark.spanning import spanning
 from benchmark.speed import durable, volatile
 from benchmark.suite import suite
 from benchmark.threads import threads
+from benchmark.tiered import add_tiered_options, tiered
 from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, commands, applications, threads,
                                     gateway, spanning, replicated, restart, latency, memory, large,
-                                    scrape, tls, copies, wal, few, documents, queues, overload,
-                                    rollback, against, instructions)}
+                                    scrape, tls, copies, wal, few, documents, queues, tiered,
+                                    overload, rollback, against, instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 
@@ -139,11 +142,12 @@ def parse() -> argparse.Namespace:
                         "device to be measured (default: the directory of temporary files)")
     add_document_options(parser)
     add_queue_options(parser)
+    add_tiered_options(parser)
     options = parser.parse_args()
     if options.against and not options.section:
         options.section = ["against"]
     elif not options.section:
-        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-5]
+        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-6]
         if options.skip_memory and not options.only:
             options.section.remove("memory")
     return options

@@ -137,12 +137,12 @@ def start_redis(directory: pathlib.Path, fsync: str | None = None, name: str = "
 
 
 def start_kvrocks(directory: pathlib.Path, program: str, sync: bool,
-                  name: str = "kvrocks") -> Rival:
+                  name: str = "kvrocks", cache_mb: int = 256) -> Rival:
     """`sync`: it answers a write only when its log is on disk."""
     port = free_port()
     return Rival(name, [
         program, "--bind", "127.0.0.1", "--port", str(port), "--log-dir", "stdout",
-        "--dir", str(directory / f"{name}-data"), "--rocksdb.block_cache_size", "256",
+        "--dir", str(directory / f"{name}-data"), "--rocksdb.block_cache_size", str(cache_mb),
         # By default Kvrocks keeps up to 16 GB of old logs for replicas.
         "--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0",
         "--rocksdb.write_options.sync", "yes" if sync else "no"], port, directory)

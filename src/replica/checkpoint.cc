@@ -110,6 +110,7 @@ void Checkpoint::begin() {
   // drops of databases may be newer: then nothing is written before they are committed (S3).
   start_ = state_();
   ++begun_count_;
+  cut_bytes_ = 0;
   writing_ = std::move(tracked_);
   tracked_ = DirtyKeys(!writing_.odd());
   slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
@@ -117,6 +118,17 @@ void Checkpoint::begin() {
   begun_ = false;
   cleans_ = !all_committed_ || durable_;  // the replay at a start has no time for it
   later(&Checkpoint::next_slice);
+}
+
+// Each checkpoint takes only a few tables, so that it soon ends and frees their memory.
+bool Checkpoint::cuts_instead(DbId db, Object& object) {
+  constexpr uint64_t kShareOfLimit = 32;
+  if (stopped_ || engine_.out_of_space() || !parts_.wants_cut(object)) return false;
+  if (cut_bytes_ > keyspace_.parts().limit() / kShareOfLimit) return true;
+  cut_bytes_ += object.memory();
+  parts_.cut(object);
+  rewrite(db, keyspace_.key(object.key()), object.ref());
+  return true;
 }
 
 bool Checkpoint::would_free_room() const {
@@ -342,7 +354,8 @@ void Checkpoint::visit_part(Part& part, std::string_view image) {
   const DbId db = home.db;
   const KeyRef key = keyspace_.key(name);
   const Object* object = keyspace_.find(db, key);
-  if (auto* changes = object == nullptr || has_pages(home.type) ? nullptr : changes_of(*object)) {
+  if (auto* changes =
+          object == nullptr || is_page(home.type, part) ? nullptr : changes_of(*object)) {
     changes->reset();
     if (!object->has_ref()) return;  // it is listed already
     return move_record(keyspace_, db, key, object->ref(), {}, committed_.last.seq, &writing_);

@@ -103,6 +103,10 @@ class Checkpoint : private RecordOwner {
   void rewrite(DbId db, const KeyRef& key, RecordRef ref) {
     move_record(keyspace_, db, key, ref, {}, committed_.last.seq, &tracked_);
   }
+  // Called for a value that is about to leave memory. True: it stays, because it is a hash or set
+  // that is cut into pages instead, which can leave after the next checkpoint.
+  bool cuts_instead(DbId db, Object& object);
+  bool has_cuts() const { return cut_bytes_ > 0; }
 
   // While the keyspace shows only what is committed, as at a start and on a follower: objects may
   // be newer than what was applied, and need not wait for it.
@@ -215,6 +219,7 @@ class Checkpoint : private RecordOwner {
   std::vector<std::string> large_image_;    // what was encoded of it
 
   PartsWriter parts_;
+  uint64_t cut_bytes_ = 0;  // of the tables that cuts_instead() has left for the next one
 
   std::vector<Object*> looked_at_;  // by the last look()
 

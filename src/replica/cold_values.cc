@@ -72,6 +72,9 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
   if (done) at->second.waiters.emplace_back(std::move(done), until);
   if (!fresh) return;
   if (const PartStore::StoredHead* head = keyspace_.parts().head(ref)) {
+    if (object.type() == ObjectType::kZset) {
+      keyspace_.cold().sorted_sets().note_read(db, key.bytes, reactor_.clock().boot_ns());
+    }
     loading_.try_emplace(ref, db, object, *head, keyspace_.limits(),
                          [this, ref] { load_later(ref); });
     return load_later(ref);
@@ -95,11 +98,18 @@ bool ColdValues::Ahead::add(std::string_view entry) {
   const uint64_t limit = keyspace.parts().limit();
   const uint64_t most = limit == 0 ? kValueBytes : std::min(kValueBytes, limit / 16);
   const auto has_room = [&] { return value_bytes_ < most && values_.fetching() < kMaxAhead; };
-  visit_cold_values(entry, keyspace, [&](DbId db, const Object& object) {
-    if (!has_room() || values_.is_fetching(object)) return;
-    value_bytes_ += object.cold_size().bytes;
-    values_.fetch(db, keyspace.key(object.key()), object, {});
-  });
+  visit_cold_values(
+      entry, keyspace,
+      [&](DbId db, const Object& object) {
+        if (!has_room() || values_.is_fetching(object)) return;
+        value_bytes_ += object.cold_size().bytes;
+        values_.fetch(db, keyspace.key(object.key()), object, {});
+      },
+      [&](Part& page) {
+        if (!has_room() || page.fetching) return;
+        value_bytes_ += page.size;
+        keyspace.parts().fetch_page(page, {});
+      });
   entry_bytes_ += entry.size();
   return has_room() && entry_bytes_ < kEntryBytes;
 }
@@ -163,9 +173,9 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
   constexpr int kStepsPerLook = 16;
   const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
   const uint64_t round = keyspace_.cold().rounds();
-  const std::function<bool(const Object&)> may_go = [&](const Object& object) {
+  const std::function<bool(DbId, Object&)> may_go = [&](DbId db, Object& object) {
     return engine_.on_device(object.ref()) && !pinned_.contains(object.ref()) &&
-           !keyspace_.parts().is_pinned(object.ref()) && !(stays && stays(object));
+           !keyspace_.parts().is_pinned(object.ref()) && !(stays && stays(db, object));
   };
   constexpr uint64_t kPagesPerLook = 1 << 20;  // bytes
   uint64_t freed = 0;

@@ -2,8 +2,8 @@
 // those that were not used for long when memory is short.
 //
 // A value may be forgotten when a finished checkpoint holds it and nothing has changed it since, so
-// no crash and no write can make it lost. Keys, expiries and sizes stay in memory. A large list or
-// stream forgets page by page (part_store.h).
+// no crash and no write can make it lost. Keys, expiries and sizes stay in memory. A value in pages
+// forgets them one by one (part_store.h).
 //
 // Threads: the reactor's.
 #pragma once
@@ -81,11 +81,11 @@ class ColdValues {
   std::unique_ptr<RecordSweep> begin_sweep(const Done& arrived) {
     return engine_.begin_sweep(arrived);
   }
-  size_t fetching() const { return fetches_.size(); }
+  size_t fetching() const { return fetches_.size() + keyspace_.parts().fetching(); }
   bool is_fetching(const Object& object) const { return fetches_.contains(object.ref()); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
   // A value for which `stays` returns true is left alone. `stays` may be empty.
-  using Stays = std::function<bool(const Object&)>;
+  using Stays = std::function<bool(DbId, Object&)>;
   uint64_t cool(uint64_t bytes, int64_t budget_us, const Stays& stays = {});
   // Some memory is about to be free, or to be fit for cool(), without anybody's help.
   bool frees_soon() const { return !pinned_.empty() || !keyspace_.garbage().empty(); }

@@ -98,12 +98,19 @@ bool LogApplier::waits_for_device(const EntryHeader& header, std::string_view en
 bool LogApplier::has_its_values(Seq seq, std::string_view entry) {
   ColdValues& values = host_.cold_values;
   bool is_surprise = false;
-  visit_cold_values(entry, host_.keyspace, [&](DbId db, const Object& object) {
-    if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(object.ref())) return;
-    is_surprise = is_surprise || !values.is_fetching(object);
-    values.fetch(db, host_.keyspace.key(object.key()), object, await(object.ref()),
-                 ColdValues::Until::kRead);
-  });
+  visit_cold_values(
+      entry, host_.keyspace,
+      [&](DbId db, const Object& object) {
+        if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(object.ref())) return;
+        is_surprise = is_surprise || !values.is_fetching(object);
+        values.fetch(db, host_.keyspace.key(object.key()), object, await(object.ref()),
+                     ColdValues::Until::kRead);
+      },
+      [&](Part& page) {
+        if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(page.ref)) return;
+        is_surprise = is_surprise || !page.fetching;
+        host_.keyspace.parts().fetch_page(page, await(page.ref));
+      });
   if (is_surprise) read_ahead(seq + 1);
   return awaited_ == 0;
 }
@@ -124,13 +131,14 @@ void LogApplier::read_ahead(Seq from) {
   }
 }
 
-// Which pages an effect needs depends on the entries before it, so those are applied first.
+// Which pages of a queue an effect needs depends on the entries before it, so those are applied
+// first.
 bool LogApplier::has_its_pages(std::string_view entry, EntryReplay& replay, Status* status) {
   Keyspace& keyspace = host_.keyspace;
   PartStore& parts = keyspace.parts();
   if (parts.cold_count() == 0) return true;
   (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
-    if (!edits_collection(effect.type) || !has_pages(edited_type(effect.type)) ||
+    if (!edits_collection(effect.type) || !is_queue(edited_type(effect.type)) ||
         effect.type == EffectType::kListRemove || awaited_ >= ColdValues::kMaxAhead) {
       return;
     }

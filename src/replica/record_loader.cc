@@ -202,7 +202,8 @@ void RecordLoader::make_room() {
   int steps = 0;
   while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {
     const RecordRef first = first_to_cool();
-    freed += keyspace_.cold().cool_some([first](const Object& one) { return one.ref() >= first; });
+    freed +=
+        keyspace_.cold().cool_some([first](DbId, const Object& one) { return one.ref() >= first; });
     ++steps;
   }
   while (keyspace_.garbage().collect(UINT32_MAX)) continue;  // no turn ends during a start

@@ -16,6 +16,7 @@ namespace holdfast {
 
 inline StoreFormat format_for_entry(const EntryHeader& header) {
   if (header.version < kEntryVersionShared) return StoreFormat::kAnyRelease;
+  if (header.version >= kEntryVersionDistinct) return StoreFormat::kOf03;
   return header.version <= kEntryVersionTransactions ? StoreFormat::kLastOf01 : StoreFormat::kOf02;
 }
 
@@ -31,9 +32,10 @@ inline StoreFormat format_for_entries(const Bytes& entries) {
   return format;
 }
 
-// An image begins with its version and its type. Version 2 is that of values in parts, and version
-// 3 that of a stream with a log of its pending entries.
+// An image begins with its version and its type. Version 2 is that of values in parts, version 3
+// that of a stream with a log of its pending entries, and version 4 that of a hash or set in pages.
 inline StoreFormat format_for_record(std::string_view image) {
+  if (image.starts_with(4)) return StoreFormat::kOf03;
   if (image.starts_with(3)) return StoreFormat::kOf02;
   const bool is_old = image.size() < 2 ||
                       (image[0] == 1 && static_cast<ObjectType>(image[1]) < ObjectType::kDocument);

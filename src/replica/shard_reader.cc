@@ -109,6 +109,8 @@ void ShardReader::read(const Visit& visit) {
   waits_ = false;
   uint64_t bytes = 0;
   const Visit counted = [&](DbId db, const Object& object) {
+    PagedTable* table = paged_table(&object);
+    if (table != nullptr && table->cut_some(kBytes)) return Verdict::kLater;
     silent_calls_ = 0;
     bytes += object.memory();
     const Verdict verdict = visit(db, object);

@@ -297,7 +297,7 @@ bool Shard::should_empty_memory(uint64_t replayed_bytes) const {
 
 // Reads the cold values of the next entries side by side, and returns their size.
 uint64_t Shard::fetch_for_replay(Seq to) {
-  if (!options_.turn || keyspace_.cold().count() == 0) return 0;
+  if (!options_.turn || keyspace_.cold().count() + keyspace_.parts().cold_count() == 0) return 0;
   ColdValues::Ahead ahead(cold_values_);
   (void)engine_.read_log(options_.id, committed_.last.seq + 1, to,
                          [&ahead](Seq, std::string_view entry) { return ahead.add(entry); });
@@ -312,7 +312,9 @@ Status Shard::replay_some(Seq to, uint64_t* bytes) {
   const auto add = [&](Seq, std::string_view entry) {
     bool lacks = false;
     if (options_.turn && entries.count() > 0) {
-      visit_cold_values(entry, keyspace_, [&lacks](DbId, const Object&) { lacks = true; });
+      visit_cold_values(
+          entry, keyspace_, [&lacks](DbId, const Object&) { lacks = true; },
+          [&lacks](Part&) { lacks = true; });
     }
     if (lacks) return false;
     applied = entries.add(entry);

@@ -76,7 +76,7 @@ enum CommandFlag : uint32_t {
   kReachesOut = 1 << 29,  // see uses_unnamed_keys(); nor of this one
   // kFillsDevice and kUsesPages are derived from a command's row, and are only in Command::flags.
   kFillsDevice = 1 << 30,  // refused when the device is full
-  kUsesPages = 1U << 31,   // it may go into the pages of a list or stream
+  kUsesPages = 1U << 31,   // it may go into pages that its arguments do not tell
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,

@@ -121,7 +121,11 @@ uint32_t all_flags(const CommandSpec& spec) {
   const bool only_moves = is_one_of(spec.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"});
   uint32_t flags = spec.flags;
   if ((flags & kDenyOom) != 0 && !only_moves) flags |= kFillsDevice;
-  if ((spec.categories & (kCatList | kCatStream)) != 0 || may_walk_pages(spec)) flags |= kUsesPages;
+  const bool finds_pages =
+      is_one_of(spec.name, {"hscan", "sscan", "hrandfield", "srandmember", "spop"});
+  if ((spec.categories & (kCatList | kCatStream)) != 0 || may_walk_pages(spec) || finds_pages) {
+    flags |= kUsesPages;
+  }
   return flags;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/mutant.h"
 #include "base/slabs.h"
+#include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
 #include "store/types/document.h"
 #include "store/types/hash.h"
@@ -151,7 +152,7 @@ void Index::update(const KeyRef& key, bool needed, int64_t hidden_by_ms) {
     object = nullptr;
     scan_ = 0;
   }
-  if (object != nullptr && object->cold()) return await(key, *object, needed);
+  if (object != nullptr && is_cold(*object)) return await(key, *object, needed);
   HashCopy live;
   if (object != nullptr && has_due_fields(*object, hidden_by_ms)) {
     step_bytes_ += object->memory();
@@ -251,7 +252,8 @@ const Object& Index::value_of(std::string_view key) {
   shown_.reset();
   const KeyRef ref = keyspace_.key(key);
   const Object* object = keyspace_.find_value(db_, ref);
-  HF_ASSERT(object != nullptr);  // X2
+  HF_ASSERT(object != nullptr);                                              // X2
+  if (paged_table(object) != nullptr) keyspace_.parts().defer_reads(false);  // A search goes on.
   if (!has_due_fields(*object, kNoFieldExpires - 1)) return *object;
   const IndexedKey* entry = std::as_const(keys_).find(ref);
   HF_ASSERT(entry != nullptr);
@@ -263,21 +265,41 @@ const Object& Index::value_of(std::string_view key) {
 
 // --- values on the device ---
 
+// Returns the cold pages that may have fields of the index.
+std::vector<Part*> Index::cold_pages_of(const Object& object) const {
+  const PagedTable* table = paged_table(&object);
+  if (table == nullptr) return {};
+  std::vector<std::string_view> names;
+  for (const Field& field : definition_->fields) names.push_back(field.identifier);
+  std::vector<Part*> pages = table->pages_of(names);
+  std::erase_if(pages, [](const Part* page) { return page->data != nullptr; });
+  return pages;
+}
+
+bool Index::is_cold(const Object& object) const {
+  return object.cold() || !cold_pages_of(object).empty();
+}
+
 void Index::await(const KeyRef& key, const Object& object, bool needed) {
   Awaited& awaited = awaited_[std::string(key.bytes)];
   if (needed && !std::exchange(awaited.needed, true)) ++needed_;
   if (awaited.fetching) return;
   awaited.fetching = true;
   ++fetching_;
-  reader_.fetch(db_, key, object, lifetime_.guard([this, name = std::string(key.bytes)] {
+  const std::vector<Part*> pages = cold_pages_of(object);
+  const auto left = std::make_shared<size_t>(std::max<size_t>(pages.size(), 1));
+  const auto arrived = lifetime_.guard([this, left, name = std::string(key.bytes)] {
+    if (--*left > 0) return;
     --fetching_;
     const auto found = awaited_.find(name);
     if (found == awaited_.end()) return;
     found->second.fetching = false;
     const Object* fetched = keyspace_.find(db_, keyspace_.key(name));
-    if (fetched == nullptr || !fetched->cold()) return update(keyspace_.key(name));
+    if (fetched == nullptr || !is_cold(*fetched)) return update(keyspace_.key(name));
     if (!found->second.needed) awaited_.erase(found);
-  }));
+  });
+  if (object.cold()) reader_.fetch(db_, key, object, arrived);
+  for (Part* page : pages) keyspace_.parts().fetch_page(*page, arrived);
 }
 
 void Index::stop_awaiting(std::string_view key) {
@@ -291,7 +313,11 @@ void Index::read_awaited(bool all) {
   for (auto next = awaited_.begin(); next != awaited_.end();) {
     const auto [name, awaited] = *next++;
     if (!awaited.needed || (awaited.fetching && !all)) continue;
-    keyspace_.find_value(db_, keyspace_.key(name));
+    const Object* object = keyspace_.find_value(db_, keyspace_.key(name));
+    if (paged_table(object) != nullptr) {
+      keyspace_.parts().defer_reads(false);
+      keyspace_.parts().load(cold_pages_of(*object));
+    }
     update(keyspace_.key(name));
   }
 }
@@ -299,7 +325,8 @@ void Index::read_awaited(bool all) {
 // --- in the background ---
 
 bool Index::may_fetch() const {
-  return !keyspace_.cold().may_exist() || (awaited_.size() < kMostFetches && reader_.has_room()) ||
+  const bool has_cold = keyspace_.cold().may_exist() || keyspace_.parts().cold_count() > 0;
+  return !has_cold || (awaited_.size() < kMostFetches && reader_.has_room()) ||
          needed_ + fetching_ == 0;
 }
 

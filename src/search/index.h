@@ -153,6 +153,8 @@ class Index {
   void drop_large_values();
   void add_row(IndexedKey* entry, const KeyRef& key, const Object& object);
   void kill_row(const IndexedKey& entry);
+  std::vector<Part*> cold_pages_of(const Object& object) const;
+  bool is_cold(const Object& object) const;
   void await(const KeyRef& key, const Object& object, bool needed);
   void stop_awaiting(std::string_view key);
   void scan_some();

@@ -16,10 +16,7 @@ namespace {
 bool has_live_field(const Collection& hash, int64_t now_ms) {
   const HashTable* large = hash_table(hash);
   if (large != nullptr && large->expiring() < large->size()) return true;
-  for (HashCursor at(hash); at.next();) {
-    if (at.expire_at_ms() == 0 || at.expire_at_ms() > now_ms) return true;
-  }
-  return false;
+  return hash_count_due(hash, now_ms) < hash_size(hash);
 }
 
 }  // namespace

@@ -161,6 +161,8 @@ void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {
   NodeRequest& request = context.origin.request;
   request.nesting.meets_pages = !request.preparation || request.preparation->may_start_over();
   parts.defer_reads(request.nesting.meets_pages);
+  std::optional<PartStore::LoadLimit> limit;  // Lookups in a hash or set keep the pages they read.
+  if (!context.command.has(kUsesPages)) limit.emplace(parts);
   run(context, clock_ns);
   parts.defer_reads(request.nesting.meets_pages = false);
 }
@@ -229,7 +231,7 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   try {
     throw;
   } catch (const PageIsCold& cold) {
-    return start_over().meet(context.shard(), *cold.page);
+    return start_over().meet(context.shard(), cold);
   } catch (ValuesAreCold& cold) {
     return start_over().meet(std::move(cold));
   } catch (const ValueUnreadable&) {

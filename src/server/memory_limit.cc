@@ -16,12 +16,13 @@ constexpr int64_t kUrgentWatchMs = 1;  // when commands wait for evictions
 constexpr int64_t kCoolBudgetUs = 1000;
 constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
-constexpr uint64_t kCheckpointShare = 8;  // of the limit: as much log makes a checkpoint due
-constexpr int64_t kExhaustedMs = 100;     // after nothing was left that could be forgotten
-constexpr int64_t kWantedMs = 5000;       // so long a large value stays after it was wanted
-constexpr int64_t kFutileMs = 5000;       // between checkpoints that such a value makes futile
-constexpr int64_t kShareOutMs = 20;       // between requests to evict
-constexpr int64_t kPatienceMs = 1000;     // so long writes wait for other primaries to evict
+constexpr uint64_t kCheckpointShare =
+    8;  // of the limit: as much log and changed pages make a checkpoint due
+constexpr int64_t kExhaustedMs = 100;  // after nothing was left that could be forgotten
+constexpr int64_t kWantedMs = 5000;    // so long a large value stays after it was wanted
+constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value makes futile
+constexpr int64_t kShareOutMs = 20;    // between requests to evict
+constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primaries to evict
 
 // What each shard keeps of its log in memory.
 uint64_t log_share(uint64_t limit, size_t shards) {
@@ -54,8 +55,10 @@ void MemoryLimit::want(const Object& object) {
   const uint64_t bytes = object.cold() ? object.cold_size().bytes : object.memory();
   if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
   const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
-  if (has_parts && has_pages(object.type()) && !object.cold()) return;  // its middle can go
-  if (wanted_.bytes > 0 && wanted_.key != object.key()) {               // the one before may go now
+  const bool has_pages =
+      (is_queue(object.type()) && !object.cold()) || paged_table(&object) != nullptr;
+  if (has_parts && has_pages) return;                      // They can go one by one.
+  if (wanted_.bytes > 0 && wanted_.key != object.key()) {  // the one before may go now
     exhausted_ = false;
     for (const auto& hosted : hosted_) {
       hosted->fruitful_round = hosted->shard.keyspace().cold().rounds();
@@ -149,10 +152,13 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   Shard& shard = hosted.shard;
   Keyspace& keyspace = shard.keyspace();
   Checkpoint& checkpoint = shard.checkpoint();
-  const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [this](const Object& object) {
-    return wanted_.bytes > 0 && object.key() == wanted_.key;
+  const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [&](DbId db, Object& object) {
+    const bool is_wanted = wanted_.bytes > 0 && object.key() == wanted_.key;
+    if (!checkpoint.cuts_instead(db, object)) return is_wanted;
+    if (is_wanted) wanted_ = {};
+    return true;
   });
-  if (freed > 0) {
+  if (freed > 0 || checkpoint.has_cuts()) {
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
@@ -168,12 +174,13 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   // What was changed since the last checkpoint can only be forgotten after the next one.
   const bool changed = shard.changes_since_checkpoint() > 0;
   const bool much =
-      shard.engine().log_bytes_of(shard.id()) > options_.memory_limit / kCheckpointShare;
+      shard.engine().log_bytes_of(shard.id()) + keyspace.parts().changed_page_bytes() >
+      options_.memory_limit / kCheckpointShare;
   const bool futile = looked && wanted_.bytes > 0 &&
                       reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
   // A checkpoint covers only what is committed, and the rest may wait long for other members.
   const bool covers_more = shard.commit_seq() > checkpoint.finished_seq();
-  if (!checkpoint.running() && covers_more && (fruitless || much) && !futile) checkpoint.start();
+  if (checkpoint.has_cuts() || (covers_more && (fruitless || much) && !futile)) checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
   // The buffers of reads count as data until they have arrived.
   const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;

@@ -19,6 +19,14 @@ uint64_t value_size(const Object& object) {
                                 : object.string_size();
 }
 
+// Pages are forgotten one by one (PartStore::cool). Only the head tells for sure, because an undo
+// may have built the value anew without them.
+bool has_pages(const PartStore::StoredHead* head) {
+  if (head == nullptr) return false;
+  const ObjectType type = head->hold.parts().home()->type;
+  return is_queue(type) || is_table_page(type, *head->hold.first());
+}
+
 }  // namespace
 
 // Gives the value in an object that is in no table; null if the object is not in parts.
@@ -72,6 +80,13 @@ void ColdObjects::take_object(DbId db, const KeyRef& key, ObjectPlace* place, Ob
   keyspace_.replace(db, key, place, Object::into_warm(*place, warm));
   --count_;
   warm->set_used();
+  note_size(db, *warm);
+}
+
+void ColdObjects::note_size(DbId db, const Object& object) {
+  const PartStore& parts = keyspace_.parts();
+  if (object.encoding() != Encoding::kSkiplist || !parts.cools()) return;
+  sorted_sets_.note_size(db, object.key(), object.memory(), parts.limit());
 }
 
 void ColdObjects::warm_now(DbId db, const KeyRef& key, ObjectPlace* place) {
@@ -110,13 +125,12 @@ Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t s
   return object;
 }
 
-uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go) {
+uint64_t ColdObjects::cool_some(const std::function<bool(DbId, Object&)>& may_go) {
   candidates_.clear();
   const DbId db = hand_db_;
   hand_cursor_ = keyspace_.scan(db, hand_cursor_, [&](Object* object) {
     if (!object->has_ref() || object->cold() || value_size(*object) < kMinBytes) return;
-    // A list or stream in parts forgets its pages one by one (PartStore::cool).
-    if (has_pages(object->type()) && keyspace_.parts().head(object->ref()) != nullptr) return;
+    if (has_pages(keyspace_.parts().head(object->ref()))) return;
     // Who would know when its fields are due?
     if (Keyspace::may_track_fields(*object) &&
         hash_place_in_keyspace(object->collection()) != UINT32_MAX) {
@@ -124,7 +138,7 @@ uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go
     }
     if (object->used()) {
       object->set_used(false);
-    } else if (may_go(*object)) {
+    } else if (may_go(db, *object)) {
       candidates_.push_back(object);
     }
   });

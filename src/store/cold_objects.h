@@ -12,6 +12,7 @@
 
 #include "base/status.h"
 #include "store/key.h"
+#include "store/large_sorted_sets.h"
 #include "store/object.h"
 #include "store/slot_table.h"
 
@@ -47,15 +48,17 @@ class ColdObjects {
   // Looks at the next objects, some tens, and forgets the values of those that were not used since
   // the last look, if `may_go` allows it. Gives the bytes freed, of which large collections are
   // left to the Garbage.
-  uint64_t cool_some(const std::function<bool(const Object&)>& may_go);
+  uint64_t cool_some(const std::function<bool(DbId, Object&)>& may_go);
   // Rounds that cool_some() has made through all keys.
   uint64_t rounds() const { return rounds_; }
+  LargeSortedSets& sorted_sets() { return sorted_sets_; }
 
  private:
   friend class Keyspace;  // keeps the count, and warms what it is about to change (K4)
 
   bool take_value(DbId db, const KeyRef& key, ObjectPlace* place, std::string_view value);
   void take_object(DbId db, const KeyRef& key, ObjectPlace* place, Object* warm);
+  void note_size(DbId db, const Object& object);
   Object* read_parts(const Object& object) const;
   void warm_now(DbId db, const KeyRef& key, ObjectPlace* place);
 
@@ -67,6 +70,7 @@ class ColdObjects {
   uint64_t hand_cursor_ = 0;
   uint64_t rounds_ = 0;
   std::vector<Object*> candidates_;
+  LargeSortedSets sorted_sets_;
 };
 
 }  // namespace holdfast

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/slabs.h"
+#include "store/parts/paged_table.h"
 #include "store/rdb/rdb_module.h"
 #include "store/types/bloom.h"
 #include "store/types/document.h"
@@ -45,6 +46,8 @@ uint64_t compact_collection(ObjectType type, Collection* value, uint64_t place) 
     case Encoding::kHashtable:
       return type == ObjectType::kHash ? static_cast<HashTable*>(data)->compact(index)
                                        : static_cast<SetTable*>(data)->compact(index);
+    case Encoding::kPaged:
+      return paged_table(*value)->pages().compact(place == 0) ? 1 : 0;
     case Encoding::kSkiplist:
       return static_cast<ZsetIndex*>(data)->compact(place);
     case Encoding::kQuicklist:

@@ -60,6 +60,26 @@ void read_block(const StreamBlock& block, const PieceVisitor& visit) {
   }
 }
 
+// A field's expiry goes into an effect of its own.
+void put_field(const auto& entry, std::string& operands, std::string& expiries) {
+  put_bytes(operands, entry.field());
+  put_bytes(operands, entry.value());
+  if (entry.expire_at_ms() == 0) return;
+  put_varint(expiries, static_cast<uint64_t>(entry.expire_at_ms()));
+  put_bytes(expiries, entry.field());
+}
+
+void read_table_page(ObjectType type, const TablePage& page, const PieceVisitor& visit) {
+  const bool is_hash = type == ObjectType::kHash;
+  std::string operands, expiries;
+  for (uint32_t i = 0; i < page.count(); ++i) {
+    const PageEntry entry = page.entry(i);
+    is_hash ? put_field(entry, operands, expiries) : put_bytes(operands, entry.member());
+  }
+  visit(is_hash ? EffectType::kHashSet : EffectType::kSetAdd, operands);
+  if (!expiries.empty()) visit(EffectType::kHashExpire, expiries);
+}
+
 }  // namespace
 
 bool has_pieces(const Object& object) {
@@ -84,13 +104,7 @@ uint64_t read_piece(const Object& object, uint64_t place, size_t bytes, const Pi
     case ObjectType::kHash:
       type = EffectType::kHashSet;
       place = read_table(hash_table(value)->table(), place, operands, bytes,
-                         [&](const HashEntry* entry) {
-                           put_bytes(operands, entry->field());
-                           put_bytes(operands, entry->value());
-                           if (entry->expire_at_ms() == 0) return;
-                           put_varint(expiries, static_cast<uint64_t>(entry->expire_at_ms()));
-                           put_bytes(expiries, entry->field());
-                         });
+                         [&](const HashEntry* entry) { put_field(*entry, operands, expiries); });
       break;
     case ObjectType::kSet:
       place = read_table(set_table(value)->table(), place, operands, bytes,
@@ -112,6 +126,7 @@ uint64_t read_piece(const Object& object, uint64_t place, size_t bytes, const Pi
 
 void read_page(ObjectType type, const PartLabel& label, std::string_view bytes,
                const PieceVisitor& visit) {
+  if (is_hash_or_set(type)) return read_table_page(type, {label, bytes}, visit);
   char* data = const_cast<char*>(bytes.data());  // which is only read
   if (type == ObjectType::kStream) return read_block(StreamBlock(data, label.id), visit);
   std::string operands;

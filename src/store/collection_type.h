@@ -60,8 +60,8 @@ struct CollectionType {
   // what it gives: encode() it.
   std::unique_ptr<CollectionImage> (*begin_image)(const Collection& value) = nullptr;
 
-  // Brings the pages into memory that apply() will need for these operands (V5). Null: the type has
-  // no pages. Throws ValueUnreadable.
+  // Brings the pages into memory that apply() will need for these operands (V5). Null: it is no
+  // queue. Throws ValueUnreadable.
   void (*load_pages)(EffectType type, Reader& operands, const Collection& value) = nullptr;
 
   // Frees the value at once, however large it is.

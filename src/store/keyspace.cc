@@ -316,6 +316,7 @@ Object* Keyspace::put_object(DbId db, const KeyRef& key, Object* object, Seq seq
   } else {
     overwrite(db, key, place, object);
   }
+  cold_.note_size(db, *object);
   if (may_track_fields(*object)) track_fields(db, key.slot, object);
   use_clock_.note_use(*object);
   note_change(db, object, seq);
@@ -346,6 +347,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
     erase(db, key, seq);
     return nullptr;
   }
+  if (type == EffectType::kZsetAdd) cold_.note_size(db, *object);
   if (may_track_fields(*object)) track_fields(db, key.slot, object);
   use_clock_.note_use(*object);
   note_change(db, object, seq);

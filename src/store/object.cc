@@ -225,6 +225,7 @@ std::string_view Object::encoding_name() const {
     case Encoding::kListpackEx:
       return "listpackex";
     case Encoding::kHashtable:
+    case Encoding::kPaged:
       return "hashtable";
     case Encoding::kQuicklist:
       return "quicklist";

@@ -24,6 +24,7 @@ enum class Encoding : uint8_t {
   kJsonText,
   kJsonTree,
   kBloom,
+  kPaged,  // a hash or set in pages; to clients it is a kHashtable
 };
 
 // A collection (store/collection_type.h): how it is kept, and where. Owned by who holds it.

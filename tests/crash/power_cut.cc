@@ -67,6 +67,7 @@ struct Kind {
   bool full = false;     // to the place where the device is full
   bool whole = false;    // large values are not kept in parts, as in a store of an earlier release
   bool renames = false;  // a few keys are renamed to each other all the time
+  bool cuts = false;     // hashes and sets are cut into pages
 };
 
 DiskEngineOptions options_of(const Kind& kind) {
@@ -87,6 +88,7 @@ struct Life {
       replicas.emplace_back(reactor, engine, 1 << 30, kind.cold, id);
       replicas.back().large_values = true;
       replicas.back().noise = kind.noise;
+      replicas.back().cuts_tables = kind.cuts;
       if (kind.renames) replicas.back().rename_often();
       replicas.back().shard.events().on_failure = [this](const Status& why) { failure = why; };
       if (!opened.ok()) continue;
@@ -135,7 +137,7 @@ class Campaign {
   explicit Campaign(uint64_t seed)
       : seed_(seed), chance_(seed), kind_{seed % 3 == 2, seed % 4 == 1, seed % 5 == 3 ? 3 : 1,
                                           seed % 2 == 0, seed % 6 == 4, seed % 7 == 6,
-                                          seed % 11 < 3} {}
+                                          seed % 11 < 3, seed % 13 < 6} {}
 
   // Gives the number of states; throws std::string with what is wrong.
   uint64_t run() {

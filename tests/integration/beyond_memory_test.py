@@ -1,10 +1,13 @@
-"""More data than memory: change logs, backups, replicas and starts keep their bounds."""
+"""More data than memory: change logs, pages, backups, replicas and starts keep their bounds."""
 import pathlib
 import random
 import threading
 import time
 
-from fixtures.backups import holdfast
+import pytest
+
+from fixtures import ways
+from fixtures.backups import Following, holdfast, wait_until_backed_up
 from fixtures.cloud import cloud_disk
 from fixtures.group import Group, check_same_data
 from fixtures.harness import Server, check, check_equal, info, main, wait_for
@@ -27,7 +30,7 @@ def send(client, commands, at_once=200):
 
 def of_process(server, file, field):
     text = pathlib.Path(f"/proc/{server.process.pid}/{file}").read_text()
-    return int(text.partition(f"\n{field}:")[2].split()[0])
+    return int(f"\n{text}".partition(f"\n{field}:")[2].split()[0])
 
 
 def check_peak(server, limit_mb):
@@ -154,6 +157,123 @@ def test_a_member_that_missed_half_of_the_log_needs_no_copy():
         check("snapshot" not in group.servers[away].log(), "it got a copy")
         check_peak(group.servers[away], 32)
         check_same_data(group)
+
+
+def test_a_field_of_a_cold_hash_costs_a_page():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        for number in range(40):
+            fill_hash(c, number)
+        for name, value in ("HGET", []), ("HSET", ["new"]):
+            before = of_process(server, "io", "read_bytes"), int(info(c)["cold_values_fetched"])
+            send(c, ((name, f"hash:{i % 40}", i * 7 % 2000, *value) for i in range(2000)), 20)
+            read = of_process(server, "io", "read_bytes") - before[0]
+            check(read < 2000 * 32_000, f"each {name} read {read // 2000} bytes")
+            check(500 < int(info(c)["cold_values_fetched"]) - before[1] <= 2500, "parts read")
+        check_equal(info(c)["cold_values_waited_for"], "0")
+        check_peak(server, 32)
+
+
+@pytest.mark.parametrize("add, scan", [("HSET", "HSCAN"), ("SADD", "SSCAN")])
+def test_a_value_of_five_times_the_limit_is_written_scanned_and_restored(add, scan, tmp_path):
+    count = 5 * 16 * MB // 4000
+    words = 2 if add == "HSET" else 1
+
+    def element(i):
+        return (b"%d" % i, noise(i, 4000)) if add == "HSET" else (b"%d" % i + noise(i, 4000),)
+
+    def check_all(server):
+        unseen, cursor = {hash(element(i)) for i in range(count)}, 0
+        with server.client() as c:
+            while cursor != b"0":
+                cursor, found = c(scan, "large", cursor, "COUNT", 100)
+                for at in range(0, len(found), words):
+                    unseen.remove(hash(tuple(found[at:at + words])))
+            check_equal((len(unseen), info(c)["cold_values_waited_for"]), (0, "0"))
+            check("more of one value at once" in c.error("DUMP", "large"), "it was read whole")
+        check_peak(server, 16)
+
+    with Server("memory.limit=16mb") as server:
+        with server.client() as c:
+            send(c, ((add, "large", *element(i)) for i in range(count)), 50)
+        check_all(server)
+        server.kill()
+        server.start()
+        holdfast("backup", "--port", server.port, tmp_path / "backup")
+        check_peak(server, 16)
+    with Server("memory.limit=16mb") as restored:
+        holdfast("restore", tmp_path / "backup", "--port", restored.port, timeout=300)
+        check_all(restored)
+
+
+@pytest.mark.parametrize("start, wrapper", [
+    (ways.Shards, ways.bare), (ways.Shards, ways.in_multi), (ways.Shards, ways.in_script),
+    (ways.Follower, ways.bare), (ways.Follower, ways.in_multi)])
+def test_pages_are_read_ahead_over_shards_and_from_a_source(start, wrapper):
+    def prepare(place):
+        for part in range(12):
+            names = [b"%d" % i + noise(i, 1000) for i in range(part * 1000, part * 1000 + 1000)]
+            place.prepare([["SADD", "{a}set", *names], ["HSET", "{b}hash", *names]])
+            place.prepare([["HSET", "{b}hash", f"field{part}", part], ["SADD", "{a}set", part]])
+        for node in place.nodes:
+            node("CONFIG", "SET", "maxmemory", "8mb")
+        for node in place.nodes:
+            wait_for("room", lambda: int(info(node)["used_memory"]) < 12 * MB)
+
+    with ways.cold_values(start, prepare) as place:
+        before = place.reads_on_the_spot(), place.count("memory", "cold_values_fetched")
+        for words in (["HINCRBY", "{b}hash", "field3", 4], ["HDEL", "{b}hash", "field4", "field5"],
+                      ["SREM", "{a}set", 6, 7], ["SMOVE", "{a}set", "{a}other", 8]):
+            place.run(wrapper, words, [word for word in words if "{" in str(word)])
+        check_equal(place.reads_on_the_spot(), before[0], "reads on the spot")
+        check(0 < place.count("memory", "cold_values_fetched") - before[1] <= 6, "pages read")
+        check_equal(place.client("HMGET", "{b}hash", "field3", "field4"), [b"7", None])
+        check_equal(place.client("SMISMEMBER", "{a}set", 5, 6, 8), [1, 0, 0])
+
+
+def test_status_names_a_sorted_set_that_does_not_fit_well():
+    def fill(key, start, end):
+        send(c, (("ZADD", key, i, noise(i, 1000)) for i in range(start, end)))
+
+    def status():
+        return holdfast("status", "--port", server.port, status=1)
+
+    with Server("memory.limit=16mb") as server, server.client() as c:
+        fill("ranking", 0, 12_300)
+        check('most of memory.limit' in status() and '"ranking"' in status(), status())
+        c("DEL", "ranking")
+        holdfast("status", "--port", server.port)
+        fill("scores", 0, 2000)
+        wait_for("a checkpoint of its own", lambda: c("SAVE"))
+        for _ in range(10):
+            wait_for("a cold value", lambda: c("DEBUG", "COOL") > 0)
+            c("ZSCORE", "scores", "absent")
+        check('again and again (key "scores")' in status(), status())
+
+
+def test_pfadd_logs_its_element_and_not_the_sparse_value(tmp_path):
+    with Server() as server:
+        with server.client() as c, Following(tmp_path / "backup", server.port):
+            c("PFADD", "visitors:0")
+            wait_until_backed_up(tmp_path / "backup", c)
+            before = engine(c, "WAL")[b"end_block"]
+            send(c, (("PFADD", f"visitors:{i % 20}", f"user:{i}") for i in range(20_000)), 1000)
+            logged = (engine(c, "WAL")[b"end_block"] - before) * 4096
+            check(logged < 2 * MB, f"{logged} bytes were logged")
+            wait_until_backed_up(tmp_path / "backup", c)
+            digest = c("DEBUG", "DIGEST")
+        server.kill()
+        server.start()
+        with Server() as restored, restored.client() as c, server.client() as restarted:
+            holdfast("restore", tmp_path / "backup", "--port", restored.port)
+            check_equal([c("DEBUG", "DIGEST"), restarted("DEBUG", "DIGEST")], [digest, digest])
+
+
+def test_wal_create_does_not_search_its_empty_log():
+    with Server() as server, server.client() as c:
+        before = of_process(server, "io", "rchar")
+        c("WAL", "CREATE", "orders", "SIZE", "256mb")
+        read = of_process(server, "io", "rchar") - before
+        check(read < 8 * MB, f"it read {read} bytes while all clients waited")
 
 
 def test_a_limit_does_not_wake_an_idle_server():

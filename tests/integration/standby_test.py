@@ -429,7 +429,7 @@ def test_a_command_that_finds_no_memory_brings_a_new_copy():
         fill_a_queue(source, standby)
         source("CONFIG", "SET", "requirepass", "keeps the new copy away")
         source.pipeline([("MULTI",), ("COPY", "q", "work"), ("DEL", "q"), ("EXEC",)])
-        wait_for("the failure", lambda: "more of a list or stream at once" in second.log())
+        wait_for("the failure", lambda: "more of one value at once" in second.log())
         wait_for("its entry", lambda: info(standby)["commit_seq"] == info(standby)["last_seq"])
         check_equal(standby("LLEN", "q"), 2400)
         second.kill()

@@ -8,9 +8,10 @@
 //        [--wait REPLICAS]     each batch ends with WAIT, whose answer has to be at least that
 //        [--waitaof REPLICAS]  the same with WAITAOF, for the server's own file, too
 //        [--tls]               over TLS, whatever the server's certificate
+//        [--zipf N]            see kZipf
 //   load [OPTION]... WORD...   sends this command instead of a test, or several with a word ";"
-//                              between them; see kRandom, kClient and kHex. With -t multi, they are
-//                              sent between MULTI and EXEC.
+//                              between them; see kRandom, kZipf, kClient and kHex. With -t multi,
+//                              they are sent between MULTI and EXEC.
 //
 // Prints a line of CSV under a head: requests per second, percentiles of the time that a batch
 // takes in milliseconds, and the share of one processor that this program used.
@@ -24,6 +25,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -44,7 +46,7 @@ struct Options {
   Words words;  // a command that takes the place of a test
   int port = 6379, clients = 50, pipeline = 1, wait = 0;
   bool wait_for_files = false, tls = false;
-  uint64_t requests = 100000, keys = 1000000, bytes = 64;
+  uint64_t requests = 100000, keys = 1000000, bytes = 64, zipf = 1;
 };
 
 [[noreturn]] void fail(const std::string& why) {
@@ -54,6 +56,8 @@ struct Options {
 
 // Stands for a number below -r, another one each time.
 constexpr std::string_view kRandom = "__rand_int__";
+// The same for a number below --zipf, of which the n-th is as likely as 1 / n^0.9.
+constexpr std::string_view kZipf = "__zipf_int__";
 // Stands for the number of the connection.
 constexpr std::string_view kClient = "__client__";
 // Begins a word that is given in hexadecimal, because an argument cannot have a zero byte.
@@ -207,9 +211,13 @@ class Client {
     }
     for (int i = 0; i < options.pipeline; ++i) batch_ += request;
     answers_of_batch_ = options.pipeline * static_cast<int>(commands.size()) + (options.wait > 0);
-    for (size_t at = 0; (at = batch_.find(kRandom, at)) != std::string::npos; ++at) {
-      places_.push_back(at);
+    for (const std::string_view mark : {kRandom, kZipf}) {
+      for (size_t at = 0; (at = batch_.find(mark, at)) != std::string::npos; ++at) {
+        places_.emplace_back(at, mark == kZipf);
+      }
     }
+    const auto end = static_cast<double>(options.zipf);
+    zipf_ = {options.zipf, 0, end, [](double middle) { return std::pow(middle + 0.5, -0.9); }};
     if (options.wait == 0) return;
     const std::string replicas = std::to_string(options.wait);
     batch_ += options.wait_for_files ? encoded({"WAITAOF", "1", replicas, "0"})
@@ -217,8 +225,8 @@ class Client {
   }
 
   void send(const Options& options, std::mt19937_64& random) {
-    for (const size_t place : places_) {
-      uint64_t number = random() % options.keys;
+    for (const auto& [place, is_zipf] : places_) {
+      uint64_t number = is_zipf ? zipf_(random) : random() % options.keys;
       for (size_t digit = kRandom.size(); digit-- > 0; number /= 10) {
         batch_[place + digit] = static_cast<char>('0' + number % 10);
       }
@@ -256,7 +264,8 @@ class Client {
   int fd_;
   SSL* ssl_ = nullptr;  // plain text
   std::string batch_;
-  std::vector<size_t> places_;  // of random numbers in it
+  std::vector<std::pair<size_t, bool>> places_;  // of kRandom, or with true of kZipf
+  std::discrete_distribution<uint64_t> zipf_;
   Answers answers_;
   int answers_of_batch_ = 0, awaited_ = 0;
   Clock::time_point sent_;
@@ -319,6 +328,7 @@ Options parse(int argc, char** argv) {
   Options options;
   const option names[] = {{"wait", required_argument, nullptr, 'w'},
                           {"waitaof", required_argument, nullptr, 'f'},
+                          {"zipf", required_argument, nullptr, 'z'},
                           {"tls", no_argument, nullptr, 's'},
                           {}};
   for (int flag; (flag = getopt_long(argc, argv, "t:p:c:P:n:r:d:", names, nullptr)) != -1;) {
@@ -336,6 +346,7 @@ Options parse(int argc, char** argv) {
     if (flag == 'f') options.wait_for_files = true;
     if (flag == 'n') options.requests = value;
     if (flag == 'r') options.keys = value;
+    if (flag == 'z') options.zipf = value;
     if (flag == 'd') options.bytes = value;
   }
   if (optind == argc) return options;

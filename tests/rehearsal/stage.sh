@@ -92,6 +92,32 @@ count() {  # ends a chapter
   : >errors.log
 }
 
+# --- much data: hashes of 2 MB ---
+
+to_gateway() {  # to_gateway [OPTION...]: sends the commands on standard input
+  REDISCLI_AUTH=$HOLDFAST_PASSWORD redis-cli --tls --cacert "$HOLDFAST_CACERT" -h 10.0.0.1 -p 6379 "$@"
+}
+
+add_profiles() {  # add_profiles MEGABYTES
+  head -c $(($1 * 750000)) /dev/urandom | base64 -w 1000 |
+    awk '{ print "HSET profile:" int((NR - 1) / 2000), NR, $0 }' >profiles
+  to_gateway --pipe <profiles
+}
+
+check_profiles() {  # reads every hundredth field back
+  awk 'NR % 100 == 0 { print "HGET", $2, $3 }' profiles | to_gateway >fields
+  awk 'NR % 100 == 0 { print $4 }' profiles | cmp - fields
+}
+
+memory_has_kept_its_bound() {  # memory_has_kept_its_bound HOST
+  local facts pid bound peak
+  facts=$(holdfast cli -h "$1" -p "$([ "$shape" = group ] && echo 6380 || echo 7401)" info | tr -d '\r')
+  pid=$(sed -n 's/^process_id://p' <<<"$facts")
+  bound=$(sed -n 's/^maxmemory_rss://p' <<<"$facts")
+  peak=$(awk '/^VmHWM:/ { print $2 * 1024 }' "/proc/$pid/status")
+  [ "$peak" -le "$bound" ] || fail "$1 had $peak bytes resident, and may have $bound"
+}
+
 # --- the other programs ---
 
 export REDISCLI_AUTH=password-of-redis

@@ -88,6 +88,13 @@ ssh 10.0.0.20 sudo systemctl enable --now holdfast-backup@live
 eventually holdfast verify s3://example-backups/live
 count
 
+chapter 'Outgrow memory (SIZING)'
+
+# Five times more data than memory stays through the backup and the next two chapters.
+holdfast cli -h 10.0.0.1 -p 6379 config set maxmemory 32mb
+add_profiles 160
+count
+
 chapter 'Lose a machine (RECOVERY)'
 
 # The first machine is the worst to lose: it has a primary, and the backup knows only its address.
@@ -122,6 +129,10 @@ else
     eventually holdfast status --host 10.0.0.$me
   done
 fi
+check_profiles
+for host in 10.0.0.{1,2,3}; do memory_has_kept_its_bound $host; done
+cut -d ' ' -f 2 profiles | uniq | xargs "$SITE/bin/holdfast" cli -e -h 10.0.0.1 -p 6379 del
+holdfast cli -h 10.0.0.1 -p 6379 config set maxmemory 256mb
 count
 
 chapter 'Start without the volumes, and clone them for staging (RECOVERY, PRODUCTION)'

@@ -6,7 +6,9 @@
 
 #include "base/codec.h"
 #include "base/random.h"
+#include "replica/required_format.h"
 #include "replica/shard.h"
+#include "store/types/hyperloglog.h"
 #include "tests/support/contents.h"
 #include "tests/support/random_effects.h"
 
@@ -32,6 +34,7 @@ struct RandomReplica {
 
   // A random command, of one to four effects in one entry, or several that share it.
   void random_command(Random& random) {
+    if (cuts_tables && random.one_in(4)) cut_and_cool();
     if (cold && random.one_in(4)) shard.cold_values().cool(UINT64_MAX, 1'000'000);
     if (cold && random.one_in(4)) fetch_some(random);
     const uint64_t effects = 1 + random.below(4);
@@ -47,6 +50,15 @@ struct RandomReplica {
     }
     shard.end_command();
     keyspace.garbage().collect(1000);
+  }
+
+  // Cools as a server does at its memory limit: hashes and sets are cut into pages instead.
+  void cut_and_cool() {
+    require_format(shard.engine(), StoreFormat::kOf03);
+    keyspace.parts().set_memory(1 << 30, 1 << 30);
+    shard.cold_values().cool(UINT64_MAX, 1'000'000, [this](DbId db, Object& object) {
+      return shard.checkpoint().cuts_instead(db, object);
+    });
   }
 
   // Effects that are taken back at once: every test of checkpoints, snapshots and power cuts has to
@@ -98,6 +110,7 @@ struct RandomReplica {
     const auto emit = [this](const Effect& effect) { shard.emit(effect); };
     RandomEffects effects(random, keyspace, db, key, emit);
     Object* object = keyspace.find_value(db, key);
+    if (cuts_tables && random.one_in(8)) return count_distinct(random, db, key, object);
     if (object == nullptr && !random.one_in(3)) return effects.make();
     if (object != nullptr && object->is_collection()) return effects.change(*object);
     if (random.one_in(2)) {
@@ -105,6 +118,17 @@ struct RandomReplica {
     } else {
       shard.emit(Effect::put_string(db, key, value, expiry));
     }
+  }
+
+  // As PFADD does. Like pages of tables, it needs store format 5.
+  void count_distinct(Random& random, DbId db, const KeyRef& key, const Object* object) {
+    IntScratch scratch;
+    if (object == nullptr || object->is_collection() || !hll::plausible(object->string(scratch))) {
+      shard.emit(Effect::put_string(db, key, hll::empty(), 0));
+    }
+    std::string elements;
+    for (uint64_t i = random.below(600); i < 600; ++i) put_bytes(elements, std::to_string(i));
+    shard.emit(Effect::edit(EffectType::kCountDistinct, db, key, elements));
   }
 
   void swap_databases(Random& random) {
@@ -178,6 +202,7 @@ struct RandomReplica {
   uint64_t run = 0;
   uint64_t keys = 60;  // in each of three databases
   bool renames_often = false;
+  bool cuts_tables = false;
   const bool cold;
   bool large_values = false;
   bool noise = false;  // some values of 64 KiB to 1 MiB that lz4 leaves alone

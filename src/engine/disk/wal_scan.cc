@@ -81,7 +81,9 @@ class Scanner {
 
   // The block at at_ is not good: is that the end of the log?
   Status judge(uint64_t limit) {
-    const uint64_t end = std::min(limit, at_.block + window_blocks(reader_.identity()));
+    // Nothing is written before the first generation. A running server makes and opens such stores.
+    const uint64_t window = range_.newest_generation == 0 ? 0 : window_blocks(reader_.identity());
+    const uint64_t end = std::min(limit, at_.block + window);
     for (uint64_t number = at_.block + 1; number < end; ++number) {
       WalBlock header;
       const WalBlockState state =

@@ -40,6 +40,13 @@ std::vector<ShardReader::Range> ranges_from(uint32_t first, SlotId last) {
   return ranges;
 }
 
+Bytes text_of(const Object& string) {
+  IntScratch scratch;
+  const std::string_view text = string.string(scratch);
+  Bytes shared = LargeBlock::share(text);
+  return shared != nullptr ? shared : Bytes(std::make_shared<const std::string>(text));
+}
+
 }  // namespace
 
 uint64_t keys_of_slot(const Keyspace& keyspace, uint32_t slot) {
@@ -252,11 +259,14 @@ void MoveSource::gather() {
   if (images_.empty()) next_ = reader_->place();  // there was nothing
 }
 
-// A value that the reader has fetched goes whole, or it would have to be read again.
+// A collection that the reader has fetched goes whole, or it would have to be read again.
 ShardReader::Verdict MoveSource::add_key(DbId db, const Object& object) {
   Keyspace& keyspace = shard_.keyspace();
-  if (is_large(object) && keyspace.find(db, keyspace.key(object.key())) == &object) {
+  const Object* kept = is_large(object) ? keyspace.find(db, keyspace.key(object.key())) : nullptr;
+  if (kept == &object) {
     large_ = {db, std::string(object.key())};
+  } else if (kept != nullptr && !object.is_collection()) {
+    large_ = {db, std::string(object.key()), 0, text_of(object), kept->ref()};
   } else {
     add_image(db, object);
   }
@@ -266,6 +276,7 @@ ShardReader::Verdict MoveSource::add_key(DbId db, const Object& object) {
 
 bool MoveSource::is_large(const Object& object) const {
   constexpr size_t kChunks = 4;
+  if (!object.is_collection()) return object.string_size() > kChunks * chunk_bytes_;
   return pages_of(object, shard_.keyspace().limits()) != nullptr ||
          (has_pieces(object) && object.memory() > kChunks * chunk_bytes_);
 }
@@ -276,9 +287,12 @@ void MoveSource::gather_piece() {
   Large& large = *large_;
   const DbId db = large.db;
   const KeyRef key = keyspace.key(large.key);
-  const Object* object = keyspace.find_value(db, key);
-  if (Parts* pages = object == nullptr ? nullptr : pages_of(*object, keyspace.limits())) {
-    return begin_pages(db, key, *object, *pages);
+  const Object* object = keyspace.find(db, key);
+  if (object == nullptr || !object->cold() || object->ref() != std::exchange(large.ref, 0)) {
+    object = keyspace.find_value(db, key);
+  }
+  if (object != nullptr && is_large(*object) && !has_pieces(*object)) {
+    return begin_pages(db, key, *object);
   }
   if (object != nullptr && has_pieces(*object)) {
     large.place = read_piece(*object, large.place, chunk_bytes_,
@@ -295,13 +309,20 @@ void MoveSource::gather_piece() {
 }
 
 // The first effect replaces what the target has made of the key from the log so far.
-void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages) {
-  paging_.emplace(object.type(), pages);
+void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object) {
+  paging_.emplace(object.type());
+  if (object.is_collection()) {
+    paging_->reader.emplace(Hold(pages_to_hold(object)), nullptr);
+  } else if (!object.cold()) {
+    large_->text = text_of(object);
+  }
+  large_->place = 0;
+  const uint64_t bytes = paging_->reader ? paging_->reader->hold().bytes() : large_->text.size();
   paging_->expire_at_ms = object.expire_at_ms();
   constexpr uint64_t kMostHeld = 32 << 20, kShareOfLimit = 8;
   const uint64_t share = shard_.keyspace().parts().limit() / kShareOfLimit;
   paging_->brake =
-      shard_.brakes().begin_own(share == 0 ? kMostHeld : std::min(share, kMostHeld), pages.bytes());
+      shard_.brakes().begin_own(share == 0 ? kMostHeld : std::min(share, kMostHeld), bytes);
   if (object.type() == ObjectType::kStream) {
     const Stream& stream = Stream::of(object);
     add(Effect::put_value(db, key, encode_groups(stream), 0));
@@ -321,7 +342,8 @@ void MoveSource::gather_pages() {
   paging.begun = true;
   if (!paging.read) {
     shows_ = shard_.commit_seq();
-    return add_page(shard_.keyspace().key(large_->key));
+    const KeyRef key = shard_.keyspace().key(large_->key);
+    return paging.reader ? add_page(key) : add_text(key);
   }
   close_held();
   if (paging.held.empty()) {
@@ -336,7 +358,7 @@ void MoveSource::gather_pages() {
 // The rest of a value whose database was flushed is not needed: the log will say so.
 void MoveSource::add_page(const KeyRef& key) {
   const DbId db = large_->db;
-  PartReader& reader = paging_->reader;
+  PartReader& reader = *paging_->reader;
   if (reader.at_end() || reader.hold().lost()) {
     if (!paging_->ids.empty()) add(Effect::edit(EffectType::kStreamSetIds, db, key, paging_->ids));
     add(Effect::set_expiry(db, key, paging_->expire_at_ms));
@@ -349,6 +371,21 @@ void MoveSource::add_page(const KeyRef& key) {
               });
     paging_->brake->advance(page.bytes.size());
   }
+  close_images();
+}
+
+// The last byte goes first, so that the target makes room only once.
+void MoveSource::add_text(const KeyRef& key) {
+  Large& large = *large_;
+  const std::string_view text = *large.text, piece = text.substr(large.place, chunk_bytes_);
+  if (large.place == 0) {
+    add(Effect::write_range(large.db, key, text.size() - 1, text.substr(text.size() - 1)));
+  }
+  add(Effect::write_range(large.db, key, large.place, piece));
+  paging_->brake->advance(piece.size());
+  large.place += piece.size();
+  paging_->read = large.place == text.size();
+  if (paging_->read) add(Effect::set_expiry(large.db, key, paging_->expire_at_ms));
   close_images();
 }
 

@@ -9,9 +9,9 @@
 // A database other than 0 counts as the rest of the slot that it belongs to (database_slot).
 //
 // Large hashes, sets and sorted sets follow the keys before them in pieces
-// (collection_pieces.h), each as it is when it is read. A large list or stream goes page by page as
-// it was at one moment; its later changes are held back in memory until the last page, and writers
-// are slowed so that those stay few.
+// (collection_pieces.h), each as it is when it is read. A value in pages, or a large string, goes
+// piece by piece as it was at one moment; its later changes are held back in memory until the last
+// piece, and writers are slowed so that those stay few.
 //
 // The target's position (MovePart: at, next) is all that another process needs to go on.
 //
@@ -77,9 +77,10 @@ class MoveSource {
   void gather();
   ShardReader::Verdict add_key(DbId db, const Object& object);
   void gather_piece();
-  void begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages);
+  void begin_pages(DbId db, const KeyRef& key, const Object& object);
   void gather_pages();
   void add_page(const KeyRef& key);
+  void add_text(const KeyRef& key);
   void hold_back(const Effect& effect);
   void close_held();
   bool is_large(const Object& object) const;
@@ -115,13 +116,16 @@ class MoveSource {
     DbId db;
     std::string key;
     uint64_t place = 0;  // of the next piece
+    // A string that the reader has fetched, and its record.
+    Bytes text = {};
+    RecordRef ref = 0;
   };
   std::optional<Large> large_;  // the key before next_, while it is still being sent
   struct Paging {               // its pages, as of one entry
-    Paging(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
+    explicit Paging(ObjectType its_type) : type(its_type) {}
 
     ObjectType type;
-    PartReader reader;
+    std::optional<PartReader> reader;  // A string has none, and is in Large::text.
     int64_t expire_at_ms = 0;
     std::string ids;  // of a stream, as kStreamSetIds has them
     std::shared_ptr<Brake> brake;

@@ -29,7 +29,9 @@ Status PartsLoader::add_head(const RecordKey& record, std::string_view image) {
     keyspace_.parts().saw_number(run.first + run.count);  // also of a part that is damaged
   }
   keyspace_.parts().adopt(*value->parts, record.db, head.type, record.key);
-  if (keeps_bytes_ || has_pages(head.type) || head.mod_seq > covered_) {
+  if (head.paged) {
+    value->builder.emplace(head, *value->parts, keyspace_.limits());
+  } else if (keeps_bytes_ || is_queue(head.type) || head.mod_seq > covered_) {
     value->builder.emplace(head.type, head.size, *value->parts, keyspace_.limits(), at_start_);
   }
   if (head.logged) {
@@ -47,7 +49,8 @@ Status PartsLoader::add_part(const RecordKey& record, std::string_view image) {
   const uint64_t number = loose.part->number;
   keyspace_.parts().saw_number(number);
   auto waiting = waiting_.extract(number);
-  if (keeps_bytes_ && (waiting.empty() || has_pages(loose.type))) {
+  const bool must_stay = loose.part->due_ms != 0;
+  if (must_stay || (keeps_bytes_ && (waiting.empty() || is_page(loose.type, *loose.part)))) {
     if (!is_sound(loose.type, *loose.part, bytes)) return undecodable(record.key);
     loose.part->data = copy_bytes(bytes);
   }
@@ -80,7 +83,8 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
   Parts& parts = *(of_log ? value.log : value.parts);
   if (parts.count() == 0) PartStore::set_key_of_records(parts, loose.key);  // It may be renamed.
   if (loose.db != value.record.db || (loose.type != value.head.type && !of_log) ||
-      loose.key != parts.home()->key) {
+      loose.key != parts.home()->key ||
+      is_table_page(loose.type, *loose.part) != value.head.paged) {
     return false;
   }
   if (++value.offset == value.numbers.runs()[value.run].count) {
@@ -89,10 +93,10 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
   }
   Part& part = *parts.insert(loose.part.release(), nullptr);
   std::unique_ptr<char, void (*)(void*)> spent(nullptr, slabs::free);
-  if (!has_pages(loose.type)) spent.reset(std::exchange(part.data, nullptr));
+  if (!is_page(loose.type, part)) spent.reset(std::exchange(part.data, nullptr));
   keyspace_.parts().set_record(part, loose.ref);
   if (!value.builder) return true;
-  if (has_pages(loose.type)) return value.builder->add_page(part);
+  if (is_page(loose.type, part)) return value.builder->add_page(part);
   if (spent != nullptr) bytes = {spent.get(), part.size};
   try {
     return value.builder->add_changes(bytes.empty() ? part.owner->read(part) : bytes);
@@ -128,7 +132,9 @@ Status PartsLoader::complete(Value& value) {
 
 void PartsLoader::keep_no_bytes() {
   if (!std::exchange(keeps_bytes_, false)) return;
-  for (auto& [number, loose] : loose_) slabs::free(std::exchange(loose.part->data, nullptr));
+  for (auto& [number, loose] : loose_) {
+    if (loose.part->due_ms == 0) slabs::free(std::exchange(loose.part->data, nullptr));
+  }
 }
 
 std::vector<MissingRecord> PartsLoader::finish() {

@@ -38,6 +38,28 @@ bool PartsWriter::wants_pages(const Object& object) const {
          store.has_room_for_labels(groups_memory(object, limits));
 }
 
+// Searches read hashes whole, which takes fewer reads without pages.
+bool PartsWriter::wants_cut(const Object& object) const {
+  constexpr uint64_t kShareOfLarge = 16;  // 64 KiB, which a disk reads about as fast as a page
+  const PartStore& store = keyspace_.parts();
+  if (object.encoding() != Encoding::kHashtable || !store.cools() || !engine_.info().parts ||
+      !engine_.info().allows(StoreFormat::kOf03) ||
+      !PagedTable::can_take(object.type(), object.collection())) {
+    return false;
+  }
+  const uint64_t memory = object.memory(), large_bytes = keyspace_.limits().large_bytes;
+  if (object.type() == ObjectType::kHash && !keyspace_.catalog().indexes().empty()) {
+    return memory >= store.limit() / 4;
+  }
+  return memory >= large_bytes ||
+         (memory >= large_bytes / kShareOfLarge && store.has_room_for_labels());
+}
+
+void PartsWriter::cut(Object& object) const {
+  object.set_collection(
+      {Encoding::kPaged, new PagedTable(object.type(), object.collection(), keyspace_.limits())});
+}
+
 // The groups of a stream in parts stay in memory. If those of short streams take too much of it,
 // these become whole again, so that they can leave it.
 void PartsWriter::prepare_pages(DbId db, Object& object) {
@@ -61,7 +83,10 @@ void PartsWriter::prepare_pages(DbId db, Object& object) {
 
 bool PartsWriter::prepare(DbId db, Object& object) {
   const CollectionLimits& limits = keyspace_.limits();
+  // Pages free no memory before all are written, so a table is cut before it has filled memory.
+  if (wants_cut(object) && object.memory() >= keyspace_.parts().limit() / 4 * 3) cut(object);
   if (engine_.info().parts) prepare_pages(db, object);
+  if (PagedTable* table = paged_table(&object)) return table->cut_some(limits.large_bytes / 4 + 1);
   std::unique_ptr<ChangeLog>* changes = changes_of(object);
   if (changes == nullptr) return false;
   const size_t memory = logged_memory(object);

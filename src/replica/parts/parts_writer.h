@@ -1,6 +1,6 @@
 // PartsWriter: what a checkpoint does for values in parts (store/parts/part_store.h). It makes the
-// bases of change logs, writes the parts that have no record yet, moves those that are in the way,
-// and gives back the records that nothing needs.
+// bases of change logs, cuts tables into pages, writes the parts that have no record yet, moves
+// those that are in the way, and gives back the records that nothing needs.
 //
 // Bounds: a step looks at kSliceParts parts or writes kSliceBytes, whichever comes first.
 // Threads: the reactor's only.
@@ -28,6 +28,10 @@ class PartsWriter {
 
   // Whether a list or stream is worth keeping in parts, even if it is not large.
   bool wants_pages(const Object& object) const;
+  // Whether a hash or set should be cut into pages instead of leaving memory whole.
+  bool wants_cut(const Object& object) const;
+  // Begins that, and prepare() goes on with it. REQUIRES: wants_cut().
+  void cut(Object& object) const;
   // A step towards parts that are worth writing. False: the object has them, or needs none.
   bool prepare(DbId db, Object& object);
 

@@ -31,7 +31,7 @@ inline constexpr std::string_view kOutOfMemory =
 inline constexpr std::string_view kTooMuchMemory =
     "OOM this command needs more memory than it can get; ask for less at a time";
 inline constexpr std::string_view kValueTooLarge =
-    "OOM this command needs more of a list or stream at once than memory.limit allows; shorten it "
+    "OOM this command needs more of one value at once than memory.limit allows; shorten it "
     "first, or raise the limit";
 inline constexpr std::string_view kNoAuth = "NOAUTH Authentication required.";
 inline constexpr std::string_view kWrongPass =

@@ -197,7 +197,7 @@ std::optional<std::string> BranchRunner::run(Shard& shard, std::span<const Shard
   try {
     error = try_calls(shard, calls, work, results);
   } catch (const PageIsCold& cold) {
-    preparation(state).meet(shard, *cold.page);
+    preparation(state).meet(shard, cold);
   } catch (ValuesAreCold& cold) {
     preparation(state).meet(std::move(cold));
   } catch (const ValueUnreadable&) {

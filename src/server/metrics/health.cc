@@ -21,6 +21,8 @@
 namespace holdfast {
 namespace {
 
+constexpr size_t kShownKeyBytes = 64;
+
 class Finder {
  public:
   explicit Finder(Server& server) : server_(server), now_ns_(server.clock().boot_ns()) {}
@@ -141,8 +143,25 @@ class Finder {
     }
   }
 
+  void look_at_sorted_sets(Keyspace& keyspace) {
+    const LargeSortedSets& sets = keyspace.cold().sorted_sets();
+    const auto& [db, key] = sets.near_limit();
+    const Object* near = keyspace.find(db, keyspace.key(key));
+    if (near != nullptr && near->encoding() == Encoding::kSkiplist && keyspace.parts().cools() &&
+        LargeSortedSets::is_near(near->memory(), server_.memory().bytes())) {
+      add("sorted-set", "a sorted set takes most of memory.limit: " + human_bytes(near->memory()) +
+                            " (key " + quoted(key, kShownKeyBytes) +
+                            "). If it outgrows the limit, all writes get OOM");
+    }
+    if (const std::string* often = sets.read_often(now_ns_)) {
+      add("sorted-set", "a large sorted set is read from disk again and again (key " +
+                            quoted(*often, kShownKeyBytes) +
+                            "), because it does not fit into memory beside the other data in use");
+    }
+  }
+
   void look_at_memory() {
-    constexpr size_t kShownKeyBytes = 64;
+    for (Shard* shard : server_.shards().all()) look_at_sorted_sets(shard->keyspace());
     const auto clients = largest_clients(
         {&server_.front().clients(), server_.hooks().gateway_clients}, server_.memory().bytes(),
         server_.hooks().used_bytes(), server_.admission().is_awaited(BlockReason::kReaders));

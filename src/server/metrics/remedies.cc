@@ -57,11 +57,13 @@ constexpr Remedy kRemedies[] = {
      "Keep the other members running until this one has loaded its copy again."},
     {"memory", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
-     "redis-cli --bigkeys finds. For a list or stream that the store keeps whole, set "
-     "engine.upgrade_format."},
+     "redis-cli --bigkeys finds. For a list, stream, hash or set that the store keeps "
+     "whole, finish the upgrade."},
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},
+    {"sorted-set", "sorted set",
+     "Raise memory.limit with CONFIG SET, or trim the sorted set, or spread it over several keys."},
     {"client-memory", "requests and unread replies take",
      "Make those clients read sooner or ask for less, or close them with CLIENT KILL ADDR. If the "
      "machine has room, raise memory.limit."},

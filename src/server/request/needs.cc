@@ -1,15 +1,50 @@
 // See needs.h.
 #include "server/request/needs.h"
 
+#include <algorithm>
+
 #include "replica/transactions/drafts.h"
+#include "store/collection.h"
 #include "store/parts/in_parts.h"
+#include "store/types/set.h"
+#include "store/types/zset.h"
 
 namespace holdfast {
+namespace {
+
+bool has_cold_pages(Shard& shard) { return shard.keyspace().parts().cold_count() > 0; }
+
+uint64_t elements_of(const Needs::Found& found) {
+  const Object* object = found.object;
+  if (object == nullptr || !object->is_collection()) return 0;
+  return object->cold() ? object->cold_size().length
+                        : collection_type(object->type()).size(object->collection());
+}
+
+// Returns the members of a set or sorted set, or none if they have yet to be read.
+std::vector<std::string> members_in_memory(const Object* object) {
+  std::vector<std::string> names;
+  if (object == nullptr || object->cold()) return names;
+  if (const PagedTable* table = paged_table(object); table != nullptr && !table->is_in_memory()) {
+    return names;
+  }
+  if (object->type() == ObjectType::kSet) {
+    for (SetCursor at(object->collection()); at.next();) names.emplace_back(at.member());
+  } else if (object->type() == ObjectType::kZset) {
+    for (Zset::Cursor at = Zset(object->collection()).at(0); at.valid(); at.next()) {
+      names.emplace_back(at.member());
+    }
+  }
+  return names;
+}
+
+}  // namespace
 
 void Needs::add(const Command& command, std::span<const std::string_view> words, int its_db) {
   if (!command.arity_ok(words.size())) return;
   args = words;
   db = its_db;
+  spec_ = &command.spec;
   if (command.spec.needs != nullptr) command.spec.needs(*this);
   std::vector<FoundKey> keys;
   if (!command.reads_values || !shards.any(has_cold_data) ||
@@ -28,6 +63,12 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
 
 void Needs::add_kept(const Command& command, std::span<const std::string> words, int its_db) {
   add(command, std::vector<std::string_view>(words.begin(), words.end()), its_db);
+}
+
+void Needs::add_copy(int its_db, std::string_view key) {
+  Found found = find(its_db, key);
+  const Pages which = paged_table(found.object) != nullptr ? Pages::kAll : Pages::kIfFew;
+  add_value(std::move(found), which);
 }
 
 void Needs::add_met(const ValuesAreCold& met) {
@@ -56,10 +97,51 @@ void Needs::add_value(Found found, Pages which) {
     found.pages = which == Pages::kAll ? keyspace.parts().pages_to_read_whole(*pages)
                                        : keyspace.parts().cold_pages_if_short(*pages);
   }
-  if ((!found.object->cold() && found.pages.empty()) || !added_.insert(found.object).second) return;
+  add_found(std::move(found));
+}
+
+void Needs::add_found(Found found) {
+  std::erase_if(found.pages, [this](const Part* page) { return !added_.insert(page).second; });
+  if (found.object->cold() ? !added_.insert(found.object).second : found.pages.empty()) return;
   if (found.object->cold()) cold_bytes += found.object->cold_size().bytes;
   for (const Part* page : found.pages) cold_bytes += page->size;
   cold.push_back(std::move(found));
+}
+
+void Needs::add_members(Found found, std::span<const std::string_view> names) {
+  const PartStore& parts = found.shard->keyspace().parts();
+  found.pages = parts.pages_to_read(paged_table(found.object)->pages_of(names));
+  add_found(std::move(found));
+}
+
+void Needs::members(size_t argument, size_t first, size_t step) {
+  if (!shards.any(has_cold_pages)) return;
+  Found found = find(argument);
+  if (paged_table(found.object) == nullptr) return;
+  std::vector<std::string_view> names;
+  for (size_t i = first; i < args.size(); i += step) names.push_back(args[i]);
+  add_members(std::move(found), names);
+}
+
+void Needs::tables(Probe probe) {
+  std::vector<FoundKey> keys;
+  if (!shards.any(has_cold_pages) || !find_keys(*spec_, args, &keys)) return;
+  std::vector<Found> inputs;
+  for (const FoundKey& key : keys) {
+    if ((key.flags & kKeyAccess) != 0) inputs.push_back(find(key.index));
+  }
+  if (probe == Probe::kSmallest) std::ranges::stable_sort(inputs, {}, elements_of);
+  for (Found& input : inputs) {
+    const PagedTable* table = paged_table(input.object);
+    if (table == nullptr) continue;
+    if (probe == Probe::kNone || &input == &inputs.front() ||
+        elements_of(inputs.front()) >= table->pages().count()) {
+      add_value(input, Pages::kAll);
+    } else {
+      const std::vector<std::string> names = members_in_memory(inputs.front().object);
+      add_members(input, std::vector<std::string_view>(names.begin(), names.end()));
+    }
+  }
 }
 
 void Needs::search(size_t argument, const ListSearch::Wanted& wanted) {

@@ -59,7 +59,7 @@ class Needs {
   // Does the same for words that were kept as strings.
   void add_kept(const Command& command, std::span<const std::string> words, int db);
   // Adds the whole value of a key that is going to be copied.
-  void add_copy(int its_db, std::string_view key) { add_value(find(its_db, key), Pages::kIfFew); }
+  void add_copy(int its_db, std::string_view key);
   // Adds those that are in memory too, or they might be the next to leave it.
   void add_met(const ValuesAreCold& met);
   bool empty() const { return cold.empty() && searches.empty() && !blocks && !awaits_copies; }
@@ -69,6 +69,13 @@ class Needs {
   void value(size_t argument) { add_value(find(argument), Pages::kNone); }
   void all_pages(size_t argument) { add_value(find(argument), Pages::kAll); }
   void search(size_t argument, const ListSearch::Wanted& wanted);
+  // Adds the pages that a hash or set has for every `step`th argument from `first` on.
+  void members(size_t argument, size_t first, size_t step = 1);
+  // Which input of an operation on sets is gone through, and looked up in the others.
+  enum class Probe : uint8_t { kNone, kFirst, kSmallest };
+  // Adds all pages of the hashes and sets that the command reads, or only those that a short
+  // probe leads to.
+  void tables(Probe probe);
 
   Shards& shards;
   const Caller caller;
@@ -76,7 +83,7 @@ class Needs {
   std::span<const std::string_view> args;  // of the command that is being added
   int db = 0;
 
-  std::vector<Found> cold;  // Each value is there once.
+  std::vector<Found> cold;  // Each value and each page is there once.
   uint64_t cold_bytes = 0;
   std::vector<Search> searches;
   // Asks for blocks of a volume. It returns true if all are here, and else calls back later.
@@ -88,8 +95,17 @@ class Needs {
 
   Found find(int logical_db, std::string_view name) const;
   void add_value(Found found, Pages which);
+  void add_members(Found found, std::span<const std::string_view> names);
+  void add_found(Found found);
 
-  std::set<const Object*> added_;
+  const CommandSpec* spec_ = nullptr;  // of the command that is being added
+  std::set<const void*> added_;        // objects and pages
 };
+
+// These are the functions of many rows.
+inline void needs_members(Needs& needs) { needs.members(1, 2); }
+inline void needs_whole_tables(Needs& needs) { needs.tables(Needs::Probe::kNone); }
+inline void needs_difference(Needs& needs) { needs.tables(Needs::Probe::kFirst); }
+inline void needs_intersection(Needs& needs) { needs.tables(Needs::Probe::kSmallest); }
 
 }  // namespace holdfast

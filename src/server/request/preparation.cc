@@ -130,11 +130,19 @@ Preparation::State Preparation::wake_after(int64_t ms) {
 void Preparation::read_ahead(const Needs& needs, uint64_t limit) {
   for (const Needs::Found& found : needs.cold) {
     ColdValues& values = found.shard->cold_values();
-    if (!found.object->cold() || values.fetching() >= ColdValues::kMaxAhead) continue;
-    const uint64_t count =
-        1 + needs.shards.sum([](Shard& shard) { return shard.cold_values().fetching(); });
-    if (limit == 0 || count * found.object->cold_size().bytes <= limit / kShareOfLimit) {
+    const auto has_room = [&](uint64_t bytes) {
+      const uint64_t count =
+          1 + needs.shards.sum([](Shard& shard) { return shard.cold_values().fetching(); });
+      return values.fetching() < ColdValues::kMaxAhead &&
+             (limit == 0 || count * bytes <= limit / kShareOfLimit);
+    };
+    if (found.object->cold() && has_room(found.object->cold_size().bytes)) {
       values.fetch(found.db, found.key, *found.object, nullptr);
+    }
+    if (is_queue(found.object->type())) continue;  // A queue reads ahead by itself.
+    for (Part* page : found.pages) {
+      if (page->data != nullptr || !has_room(page->size)) continue;
+      found.shard->keyspace().parts().fetch_page(*page, nullptr);
     }
   }
 }
@@ -174,12 +182,13 @@ void Preparation::meet(ValuesAreCold values) {
   start_over();
 }
 
-void Preparation::meet(Shard& shard, const Part& page) {
+void Preparation::meet(Shard& shard, const PageIsCold& cold) {
   HF_ASSERT(may_start_over());
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
-  for (const Part* each : shard.keyspace().parts().cold_pages_around(page, neighbours)) {
-    reads_.add(shard, *each);
-  }
+  const std::vector<Part*> pages =
+      cold.needed.empty() ? shard.keyspace().parts().cold_pages_around(*cold.page, neighbours)
+                          : cold.needed;
+  for (const Part* each : pages) reads_.add(shard, *each);
   start_over();
 }
 

@@ -67,8 +67,9 @@ class Preparation final : public BranchPreparation {
   // The request starts over for these needs of a script's command. False: they are to be read on
   // the spot.
   bool meet(const Command& command, const Needs& needs);
-  // The request starts over for this page. Each start brings four times as many as the last.
-  void meet(Shard& shard, const Part& page);
+  // The request starts over for these pages. If only one is known, each start brings four times
+  // as many of its neighbours as the last.
+  void meet(Shard& shard, const PageIsCold& cold);
   void meet(ValuesAreCold values);
 
  private:

@@ -157,6 +157,10 @@ void EffectCommands::put(const Effect& effect) {
     case EffectType::kWriteRange:
       if (effect.value.empty()) return end({"APPEND", key, ""});  // makes an empty string
       return end({"SETRANGE", key, number(static_cast<int64_t>(effect.offset)), effect.value});
+    case EffectType::kCountDistinct:
+      add({"PFADD", key});
+      while (!operands.at_end()) add({operands.sized_bytes()});
+      return end();
     case EffectType::kErase:
       return end({"DEL", key});
     case EffectType::kSetExpiry:

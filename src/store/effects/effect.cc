@@ -10,14 +10,16 @@
 #include "base/large_block.h"
 #include "base/mutant.h"
 #include "base/store_format.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_types.h"
+#include "store/types/hyperloglog.h"
 #include "store/types/list.h"
 
 namespace holdfast {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
-constexpr uint8_t kMaxRecordVersion = 3;  // store/parts/part_records.h reads versions 2 and 3.
+constexpr uint8_t kMaxRecordVersion = 4;  // store/parts/part_records.h reads versions 2 to 4.
 
 bool has_value(EffectType type) {
   return type != EffectType::kErase && type != EffectType::kSetExpiry &&
@@ -47,9 +49,10 @@ Effect read_effect(Reader& reader, const Keyspace& keyspace) {
 
 // What the codec cannot rule out by itself.
 bool valid(const Effect& effect) {
-  const bool known = (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
-                     (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kRename) ||
-                     edits_collection(effect.type);
+  const bool known =
+      (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
+      (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kCountDistinct) ||
+      edits_collection(effect.type);
   if (!known) return false;
   if (effect.db >= kDbCount) return false;
   switch (effect.type) {
@@ -83,6 +86,12 @@ bool valid(const Effect& effect) {
     case EffectType::kRename:
       return effect.value != effect.key.bytes &&
              effect.offset <= static_cast<uint64_t>(ObjectType::kBloom);
+    case EffectType::kCountDistinct: {
+      Reader elements(effect.value);
+      do elements.sized_bytes();
+      while (elements.ok() && !elements.at_end());
+      return elements.ok();
+    }
     default:
       return true;
   }
@@ -113,6 +122,8 @@ uint8_t version_for(const Effect& effect) {
       return kEntryVersionTransactions;
     case EffectType::kRename:
       return kEntryVersionUsers;
+    case EffectType::kCountDistinct:
+      return kEntryVersionDistinct;
     case EffectType::kPutValue:
       return effect.value.starts_with(rdb_types::kModule) ? kEntryVersionDocuments : kEntryVersion;
     default:
@@ -144,6 +155,21 @@ void apply_rename(const Effect& effect, Seq seq, Keyspace& keyspace) {
   if (keyspace.dirty_keys() != nullptr && !mutant(Mutant::kUnlinkedRename)) {
     keyspace.dirty_keys()->link(effect.db, old_key.bytes, effect.key.bytes);  // N1
   }
+}
+
+// A replay may meet another value, or none (entry_replay.h).
+void apply_count_distinct(const Effect& effect, Seq seq, Keyspace& keyspace) {
+  const Object* object = keyspace.find_value(effect.db, effect.key);
+  if (object == nullptr || object->is_collection()) return;
+  IntScratch scratch;
+  std::string value(object->string(scratch));
+  if (!hll::plausible(value)) return;
+  for (Reader elements(effect.value); !elements.at_end();) {
+    bool raised = false;
+    if (!hll::raise(&value, hll::place_of(elements.sized_bytes()), UINT64_MAX, &raised)) return;
+  }
+  hll::mark_outdated(&value);
+  keyspace.put_string(effect.db, effect.key, value, object->expire_at_ms(), seq);
 }
 
 }  // namespace
@@ -185,10 +211,21 @@ std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db) {
   return std::nullopt;
 }
 
+std::vector<Part*> table_pages_for(const Effect& effect, Keyspace& keyspace) {
+  if (!edits_collection(effect.type) || !is_hash_or_set(edited_type(effect.type))) return {};
+  const Object* object = keyspace.find(effect.db, effect.key);
+  const PagedTable* table = paged_table(object);
+  if (table == nullptr || object->type() != edited_type(effect.type)) return {};
+  return table->pages_of(effect.type, Reader(effect.value));
+}
+
 void load_pages(const Effect& effect, Keyspace& keyspace) {
   if (!edits_collection(effect.type) || mutant(Mutant::kApplyWithoutPages)) return;
+  if (const std::vector<Part*> pages = table_pages_for(effect, keyspace); !pages.empty()) {
+    return pages.front()->owner->load(pages);
+  }
   const ObjectType type = edited_type(effect.type);
-  const Object* object = has_pages(type) ? keyspace.find(effect.db, effect.key) : nullptr;
+  const Object* object = is_queue(type) ? keyspace.find(effect.db, effect.key) : nullptr;
   if (object == nullptr || object->type() != type || object->cold()) return;
   Reader operands(effect.value);
   collection_type(type).load_pages(effect.type, operands, object->collection());
@@ -219,6 +256,9 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
       return false;
     case EffectType::kRename:
       apply_rename(effect, seq, keyspace);
+      return false;
+    case EffectType::kCountDistinct:
+      apply_count_distinct(effect, seq, keyspace);
       return false;
     case EffectType::kSetExpiry:
       keyspace.set_expiry(effect.db, effect.key, effect.expire_at_ms, seq);

@@ -30,7 +30,7 @@ namespace holdfast {
 
 inline bool has_key(EffectType type) {
   return type <= EffectType::kSetExpiry || type == EffectType::kPutValue ||
-         type == EffectType::kRename || type >= EffectType::kHashSet;
+         type >= EffectType::kRename;
 }
 
 struct Effect {
@@ -41,9 +41,9 @@ struct Effect {
   // kWriteRange; kEraseTransaction: 1 if the entry settles a pledge; kRename: the ObjectType
   uint64_t offset = 0;
   // kPutString, kWriteRange; kMapDatabases: 16 bytes; kPutValue: as CollectionType::encode gives
-  // it; of an effect that edits a collection: its operands; kPutLibrary: a library_image;
-  // kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode(); kHold:
-  // Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
+  // it; of kCountDistinct, or an effect that edits a collection: its operands; kPutLibrary: a
+  // library_image; kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode();
+  // kHold: Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
   // SharedState::encode(); kPutIndex: a library_image of its name and definition; kEraseIndex: its
   // name; kPutTransaction: a library_image of its attempt and record; kEraseTransaction: its
   // attempt; kRename: the old key.
@@ -127,6 +127,9 @@ std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db);
 
 // Brings the pages into memory that apply() will need (V5). Throws ValueUnreadable.
 void load_pages(const Effect& effect, Keyspace& keyspace);
+// Returns those pages if the effect is on a hash or set. They can be known before the effects in
+// front of it are applied, because no effect changes which names a cold page is for.
+std::vector<Part*> table_pages_for(const Effect& effect, Keyspace& keyspace);
 // Changes the keyspace. The only caller of Keyspace's changing half. True when the effect took the
 // last element out of a collection, which is gone now.
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace);

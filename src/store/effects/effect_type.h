@@ -29,6 +29,7 @@ enum class EffectType : uint8_t {
   kPutTransaction = 20,  // a pledge or a decision: replica/transactions/steps.h
   kEraseTransaction = 21,
   kRename = 22,  // the key takes the value and expiry of another, which is gone: store/renames.h
+  kCountDistinct = 23,  // element...: adds them to a sparse HyperLogLog, which stays sparse
 
   // Changes of a part of a collection. Sixteen numbers for each type.
   kHashSet = 32,          // (field, value)...; creates the key; a field's expiry is removed
@@ -72,7 +73,7 @@ inline bool edits_collection(EffectType type) {
 // Whether it changes what is there, and so can only be applied where the value is in memory.
 inline bool needs_value(EffectType type) {
   return type == EffectType::kWriteRange || type == EffectType::kSetExpiry ||
-         edits_collection(type);
+         type == EffectType::kCountDistinct || edits_collection(type);
 }
 inline ObjectType edited_type(EffectType type) {
   constexpr ObjectType kTypes[] = {ObjectType::kHash, ObjectType::kList,   ObjectType::kSet,

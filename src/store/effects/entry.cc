@@ -40,7 +40,7 @@ Result<EntryHeader> read_entry_header(std::string_view bytes) {
   }
   const uint8_t version = header.version;
   const bool flags = load_fixed<uint16_t>(bytes.data() + 10) != 0;
-  const bool known = version >= kEntryVersion && version <= kEntryVersionUsers;
+  const bool known = version >= kEntryVersion && version <= kEntryVersionDistinct;
   if (!known || flags || header.kind > EntryKind::kCommand) {
     if (version >= kEntryVersion) return written_by_newer("entry", version);
     return Status::corrupt("entry: version " + std::to_string(version) +

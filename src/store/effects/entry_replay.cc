@@ -212,9 +212,15 @@ Status EntryReplay::apply_batch(std::string_view batch) {
 }
 
 void visit_cold_values(std::string_view entry, Keyspace& keyspace,
-                       const std::function<void(DbId, const Object&)>& visit) {
-  if (keyspace.cold().count() == 0 || !read_entry_header(entry).ok()) return;
+                       const std::function<void(DbId, const Object&)>& visit,
+                       const std::function<void(Part&)>& visit_page) {
+  if (keyspace.cold().count() + keyspace.parts().cold_count() == 0 ||
+      !read_entry_header(entry).ok())
+    return;
   (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
+    for (Part* page : table_pages_for(effect, keyspace)) {
+      if (keyspace.parts().find_cold_page(page->ref) != nullptr) visit_page(*page);
+    }
     const bool renames = effect.type == EffectType::kRename;
     if (!renames && !needs_value(effect.type)) return;
     const Object* object =

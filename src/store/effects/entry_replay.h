@@ -87,8 +87,10 @@ class EntryReplay {
   int64_t log_clock_ms_ = 0;
 };
 
-// Visits the cold objects whose values the entry needs. A damaged entry needs none.
+// Visits the cold values that the entry needs, and the cold pages of hashes and sets. A damaged
+// entry needs none.
 void visit_cold_values(std::string_view entry, Keyspace& keyspace,
-                       const std::function<void(DbId, const Object&)>& visit);
+                       const std::function<void(DbId, const Object&)>& visit,
+                       const std::function<void(Part&)>& visit_page);
 
 }  // namespace holdfast

@@ -22,6 +22,7 @@ struct EffectName {
 constexpr EffectName kEffectNames[] = {
     {EffectType::kPutString, "put-string"},
     {EffectType::kWriteRange, "write-range"},
+    {EffectType::kCountDistinct, "count-distinct"},
     {EffectType::kErase, "erase"},
     {EffectType::kSetExpiry, "set-expiry"},
     {EffectType::kFlushDb, "flush-database"},

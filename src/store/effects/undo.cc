@@ -68,7 +68,7 @@ void Undo::save(const Effect& effect, Seq seq) {
 }
 
 void Undo::save_object(const Effect& effect, Object& object, Step* step) {
-  if (is_small(object)) {
+  if (is_small(object) || effect.type == EffectType::kCountDistinct) {
     const bool compact = object.is_collection() && !object.cold();
     step->old = Object::copy_of(object, compact ? copy_compact(object.collection()) : Collection{});
     copied_bytes_ += step->old->memory();

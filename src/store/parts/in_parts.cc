@@ -17,7 +17,7 @@ namespace holdfast {
 namespace {
 
 Parts* parts_of(const Object& object, const CollectionLimits& limits) {
-  if (has_pages(object.type())) return pages_of(object, limits);
+  if (any_pages_of(object) != nullptr) return pages_of(object, limits);
   const std::unique_ptr<ChangeLog>* changes = changes_of(object);
   if (changes == nullptr) return nullptr;
   return *changes != nullptr && (*changes)->whole() ? &(*changes)->parts() : nullptr;
@@ -37,6 +37,7 @@ bool append_range(ChangeLog& changes, uint64_t offset, std::string_view bytes, b
 }  // namespace
 
 Parts* any_pages_of(const Object& object) {
+  if (const PagedTable* table = paged_table(&object)) return &table->pages();
   if (object.encoding() == Encoding::kStream) return &Stream::of(object).pages();
   if (object.encoding() != Encoding::kQuicklist) return nullptr;
   return &static_cast<const Quicklist*>(object.collection().data)->pages();
@@ -44,8 +45,13 @@ Parts* any_pages_of(const Object& object) {
 
 Parts* pages_of(const Object& object, const CollectionLimits& limits) {
   Parts* pages = any_pages_of(object);
-  if (pages == nullptr) return nullptr;
+  if (pages == nullptr || !is_queue(object.type())) return pages;
   return pages->home() != nullptr || pages->bytes() >= limits.large_bytes ? pages : nullptr;
+}
+
+Parts& pages_to_hold(const Object& object) {
+  if (PagedTable* table = paged_table(&object)) table->cut_some(UINT64_MAX);
+  return *any_pages_of(object);
 }
 
 void expect_room_for(const Object& object) {
@@ -152,6 +158,11 @@ std::optional<FrozenValue> freeze(const Object& object, const PartStore& store,
   }
   head.size = object.is_collection() ? collection_type(object.type()).size(object.collection())
                                      : object.string_size();
+  if (const PagedTable* table = paged_table(&object)) {
+    head.paged = true;
+    put_fixed(head.state, table->seed);
+    return FrozenValue{std::move(head), Hold(pages_to_hold(object))};
+  }
   FrozenValue value{std::move(head), Hold(*parts_of(object, limits))};
   if (object.type() != ObjectType::kStream) return value;
   const Stream& stream = Stream::of(object);

@@ -10,16 +10,25 @@
 #include "options/collection_limits.h"
 #include "store/object.h"
 #include "store/parts/change_log.h"
+#include "store/parts/paged_table.h"
 #include "store/parts/part_reader.h"
 #include "store/parts/part_records.h"
 #include "store/parts/part_store.h"
 
 namespace holdfast {
 
-// The pages of any list or stream that has some; else null.
+// Null unless the object is a hash or set in pages. It may be null itself.
+inline PagedTable* paged_table(const Object* object) {
+  const bool is_paged = object != nullptr && object->encoding() == Encoding::kPaged;
+  return is_paged ? paged_table(object->collection()) : nullptr;
+}
+// The pages of any value that has some; else null.
 Parts* any_pages_of(const Object& object);
-// The pages of a list or stream, if it is large or some have records; else null.
+// The same, but null for a list or stream that is short and has no records.
 Parts* pages_of(const Object& object, const CollectionLimits& limits);
+// Returns the pages for a Hold. A table that is being cut is cut to its end first.
+// REQUIRES: pages_of() gives some.
+Parts& pages_to_hold(const Object& object);
 // Throws ValueTooLarge if the whole value cannot be in memory at once.
 void expect_room_for(const Object& object);
 
@@ -52,7 +61,7 @@ struct FrozenValue {
   const Hold* after(const Hold& done) const { return &done == &hold && log ? &*log : nullptr; }
 };
 // Nothing: the object is not in parts, or its base is still being made. Takes no time, but for the
-// groups of a stream.
+// groups of a stream, and what is left to cut of a table.
 std::optional<FrozenValue> freeze(const Object& object, const PartStore& store,
                                   const CollectionLimits& limits);
 // Whether freeze() would give something.

@@ -1,12 +1,14 @@
 // Part: a piece of a large value, which has a record of its own on the device.
 //
-// The parts of a list or stream are its *pages*: one listpack each, or one large element. Those of
-// other types hold effects (change_log.h). docs/internals/PARTS.md shows how they work together.
+// The parts of a list or stream are its *pages*: one listpack each, or one large element. A hash or
+// set can have pages too (paged_table.h). Other parts hold effects (change_log.h).
+// docs/internals/PARTS.md shows how they work together.
 #pragma once
 
 #include <cstdint>
 #include <stdexcept>
 #include <string_view>
+#include <vector>
 
 #include "base/types.h"
 #include "store/types/stream/stream_id.h"
@@ -19,13 +21,16 @@ struct ValueUnreadable : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-// More of a list or stream is needed at once than memory.limit allows.
+// More of a value is needed at once than memory.limit allows.
 struct ValueTooLarge : std::length_error {
   ValueTooLarge() : std::length_error("memory.limit") {}
 };
 
-inline bool has_pages(ObjectType type) {
+inline bool is_queue(ObjectType type) {
   return type == ObjectType::kList || type == ObjectType::kStream;
+}
+inline bool is_hash_or_set(ObjectType type) {
+  return type == ObjectType::kHash || type == ObjectType::kSet;
 }
 
 // A stream's log of pending entries has parts of this type, because they hold effects as a hash's
@@ -34,13 +39,22 @@ inline constexpr ObjectType kPendingLog = ObjectType::kHash;
 
 // What is known of a part while its bytes are on the device only.
 struct PartLabel {
-  uint64_t number = 0;  // by which a head names its record; unique in a shard's store
-  uint32_t size = 0;    // of its bytes
-  uint32_t count = 0;   // elements of a listpack; 0: its bytes are no listpack
-  StreamId id, last;    // of a stream's block, and of its last live entry
+  uint64_t number = 0;        // by which a head names its record; unique in a shard's store
+  uint32_t size = 0;          // of its bytes
+  uint32_t count = 0;         // of a page's elements; 0: it is one large element, or no page
+  StreamId id, last;          // of a stream's block, and of its last live entry
+  uint32_t from = 0, to = 0;  // the positions that a page of a hash or set is for
+  int64_t due_ms = 0;         // when the first of its fields expires; 0: none does
 
   bool operator==(const PartLabel&) const = default;
 };
+
+inline bool is_table_page(ObjectType type, const PartLabel& label) {
+  return is_hash_or_set(type) && label.count > 0;
+}
+inline bool is_page(ObjectType type, const PartLabel& label) {
+  return is_queue(type) || is_table_page(type, label);
+}
 
 // A place in a circular list, which the place can leave without knowing the list.
 struct PartLink {
@@ -81,7 +95,7 @@ struct Part : PartLink, PartLabel {
   uint32_t room = 0;                 // bytes of its memory in front of `data`
   bool moving = false;               // its record is being written anew
   bool fetching = false;
-  bool unwritten = false;  // it counts for PartStore::unwritten_bytes()
+  bool unwritten = false;  // it counts for PartStore::unwritten_bytes() or changed_page_bytes()
   enum Kept : uint8_t { kNo, kWanted, kRecent } kept = kNo;  // in which list of its PartStore
   bool read_ahead = false;  // the parts that follow it were asked for
 
@@ -92,6 +106,7 @@ struct Part : PartLink, PartLabel {
 // Thrown in place of a read that would hold up the thread; see PartStore::defer_reads().
 struct PageIsCold {
   const Part* page;
+  std::vector<Part*> needed = {};  // all pages that are, if the thrower knows them
 };
 
 // From slabs::allocate().

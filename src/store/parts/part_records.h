@@ -17,8 +17,9 @@ struct Head {
   Seq mod_seq = 0;
   int64_t expire_at_ms = 0;
   uint64_t size = 0;    // elements, or bytes of a string
-  std::string state;    // of a stream: all but its entries
+  std::string state;    // of a stream, all but its entries; of a PagedTable, its seed
   bool logged = false;  // The stream's pending entries are not in `state`, but in its last parts.
+  bool paged = false;   // The value is a PagedTable.
 };
 
 // Numbers of parts, in the value's order. A checkpoint numbers what it writes one after the other,
@@ -47,7 +48,7 @@ inline constexpr uint64_t kPartImageHead = 64;
 bool decode_head(std::string_view image, Head* head, PartNumbers* numbers);
 bool decode_part(std::string_view image, ObjectType* type, PartLabel* label,
                  std::string_view* bytes);
-// Whether the bytes of a page are what its label says. Parts of other types are checked as they are
+// Whether the bytes of a page are what its label says. Other parts are checked as they are
 // applied.
 bool is_sound(ObjectType type, const PartLabel& label, std::string_view bytes);
 

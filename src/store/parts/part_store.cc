@@ -14,7 +14,7 @@ namespace holdfast {
 namespace {
 
 const PartsHome& home_of(const Part& part) { return *part.owner->home(); }
-bool is_page(const Part& part) { return has_pages(home_of(part).type); }
+bool is_page(const Part& part) { return is_page(home_of(part).type, part); }
 
 RecordKey record_of(const Part& part) {
   const PartsHome& home = home_of(part);
@@ -55,7 +55,7 @@ void PartStore::set_memory(uint64_t limit, uint64_t share, bool cools) {
 }
 
 uint64_t PartStore::staying() const {
-  constexpr uint64_t kBytesOfLabel = 240;  // with the page's place in its value, and in by_ref_
+  constexpr uint64_t kBytesOfLabel = 256;  // with the page's place in its value, and in by_ref_
   return count() * kBytesOfLabel + groups_bytes_;
 }
 
@@ -84,21 +84,22 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   unlist(part);
   if (part.data == nullptr) {
     if (is_page(part)) ++cold_count_;
-  } else if (uncount(part)) {
+  } else if (uncount(part) && !is_page(part)) {
     forget_bytes(part);
   } else if (!is_page(part) || part.died != Part::kAlive) {
     part.go_before(spent_);
   } else if (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes()) {
     want(part);
-  } else {
+  } else if (part.due_ms == 0) {
     part.go_before(written_);
   }
 }
 
 bool PartStore::uncount(Part& part) {
   if (!std::exchange(part.unwritten, false)) return false;
-  HF_ASSERT(unwritten_bytes_ >= part.size);
-  unwritten_bytes_ -= part.size;
+  uint64_t& bytes = is_page(part) ? changed_page_bytes_ : unwritten_bytes_;
+  HF_ASSERT(bytes >= part.size);
+  bytes -= part.size;
   return true;
 }
 
@@ -184,7 +185,8 @@ void PartStore::unlist(Part& part) {
 
 void PartStore::want(Part& part) {
   unlist(part);
-  const bool recent = cools_ && is_short(*part.owner);
+  if (part.due_ms != 0 && part.died == Part::kAlive) return;  // See P3 in paged_table.h.
+  const bool recent = cools_ && (is_short(*part.owner) || !is_queue(home_of(part).type));
   part.kept = recent ? Part::kRecent : Part::kWanted;
   (recent ? recent_bytes_ : wanted_bytes_) += part.size;
   part.go_before(recent ? recent_ : wanted_);
@@ -247,6 +249,20 @@ void PartStore::load(Part& part) {
   take_bytes(part, read(part));
 }
 
+// A replica has no choice, so only a command is refused.
+void PartStore::load(std::span<Part* const> pages) {
+  uint64_t bytes = 0;
+  for (const Part* page : pages) bytes += page->data == nullptr ? page->size : 0;
+  if ((defers_reads_ || loaded_) && !has_room(bytes)) throw ValueTooLarge();
+  for (Part* page : pages) {
+    if (page->data != nullptr) continue;
+    if (defers_reads_ && readable(*page)) {
+      throw PageIsCold{page, pages_to_read({pages.begin(), pages.end()})};
+    }
+    load(*page);
+  }
+}
+
 std::string PartStore::read(const Part& part) const {
   if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
   const bool defers = defers_reads_ && !mutant(Mutant::kSearchOnTheSpot);
@@ -274,16 +290,19 @@ Part* PartStore::find_cold_page(RecordRef ref) const {
 // A page that is gone or moved by the time it is read is not found. An error is not believed before
 // load() has seen it.
 void PartStore::fetch_page(Part& page, std::function<void()> done) {
-  ++fetches_;
   page.fetching = true;
-  device_.fetch(record_of(page), lifetime_.guard([this, ref = page.ref, done = std::move(done)](
-                                                     const Result<std::string>& image) {
-    --fetches_;
-    Part* found = find(ref);
-    const bool awaited = found != nullptr && std::exchange(found->fetching, false);
-    if (awaited && image.ok() && found->died == Part::kAlive) warm(*found, image.value());
-    if (done) done();
-  }));
+  const auto [fetch, is_first] = fetches_.try_emplace(page.ref);
+  if (done) fetch->second.push_back(std::move(done));
+  if (!is_first) return;
+  device_.fetch(record_of(page),
+                lifetime_.guard([this, ref = page.ref](const Result<std::string>& image) {
+                  const auto ended = fetches_.extract(ref);
+                  Part* found = find(ref);
+                  const bool awaited = found != nullptr && std::exchange(found->fetching, false);
+                  if (awaited && image.ok() && found->died == Part::kAlive)
+                    warm(*found, image.value());
+                  for (const auto& waiter : ended.mapped()) waiter();
+                }));
 }
 
 std::vector<Part*> PartStore::cold_pages_if_short(const Parts& pages) const {
@@ -319,10 +338,17 @@ std::vector<Part*> PartStore::pages_to_read_whole(const Parts& pages) const {
   std::vector<Part*> all;
   if (cold_count_ == 0 || !has_room(pages.bytes())) return all;
   for (Part* page = pages.first_; page != nullptr; page = page->next) {
-    if (page->died == Part::kAlive && readable(*page)) all.push_back(page);
+    if (page->died == Part::kAlive) all.push_back(page);
   }
-  if (std::ranges::count(all, nullptr, &Part::data) == 0) all.clear();
-  return all;
+  return pages_to_read(std::move(all));
+}
+
+std::vector<Part*> PartStore::pages_to_read(std::vector<Part*> pages) const {
+  std::erase_if(pages, [this](const Part* page) { return !readable(*page); });
+  uint64_t bytes = 0;
+  for (const Part* page : pages) bytes += page->size;
+  if (!has_room(bytes) || std::ranges::count(pages, nullptr, &Part::data) == 0) pages.clear();
+  return pages;
 }
 
 // Queues share what may be read ahead. How many are being consumed shows in the number of pages
@@ -349,7 +375,7 @@ void PartStore::read_ahead(Part& from, bool forward) {
     if (part->died != Part::kAlive || part->fetching) continue;
     if (part->data != nullptr) {
       if (readable(*part)) want(*part);
-    } else if (fetches_ < kMostFetches) {
+    } else if (fetches_.size() < kMostFetches) {
       fetch_page(*part, {});
     }
   }

@@ -20,8 +20,10 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -81,13 +83,14 @@ class PartStore {
   // Parts::load() throws ValueTooLarge instead.
   class LoadLimit {
    public:
-    explicit LoadLimit(PartStore& store) : store_(store) { store.loaded_ = 0; }
-    ~LoadLimit() { store_.loaded_.reset(); }
+    explicit LoadLimit(PartStore& store) : store_(store), outer_(std::exchange(store.loaded_, 0)) {}
+    ~LoadLimit() { store_.loaded_ = outer_; }
     LoadLimit(const LoadLimit&) = delete;
     LoadLimit& operator=(const LoadLimit&) = delete;
 
    private:
     PartStore& store_;
+    const std::optional<uint64_t> outer_;
   };
   // While one of these lives, `limit` takes the place of memory.limit; 0 refuses nothing.
   class OtherLimit {
@@ -138,6 +141,8 @@ class PartStore {
   uint64_t bytes() const { return bytes_; }
   // Of the parts of change logs that have no record yet.
   uint64_t unwritten_bytes() const { return unwritten_bytes_; }
+  // Likewise of the pages of hashes and sets.
+  uint64_t changed_page_bytes() const { return changed_page_bytes_; }
   uint64_t cold_count() const { return cold_count_; }  // of pages
   // Gives the bytes to a part that is on the device only; false if the image is not its own.
   bool warm(Part& part, std::string_view image);
@@ -156,12 +161,17 @@ class PartStore {
   bool is_pinned(RecordRef ref) const { return !pinned_.empty() && pinned_.contains(ref); }
   // All pages that have a readable record, unless none is cold or they would not fit into memory.
   std::vector<Part*> pages_to_read_whole(const Parts& pages) const;
+  // Does the same for some pages of a value.
+  std::vector<Part*> pages_to_read(std::vector<Part*> pages) const;
   // The page and up to `most` cold ones on each side of it, as far as they can stay in memory.
   std::vector<Part*> cold_pages_around(const Part& page, size_t most) const;
+  // As Parts::load(), for pages of any values.
+  void load(std::span<Part* const> pages);
   // Null unless the record is that of a living page which is on the device only.
   Part* find_cold_page(RecordRef ref) const;
   // Has the page read back, and calls `done` in a later turn, also if it could not be read.
   void fetch_page(Part& page, std::function<void()> done);
+  size_t fetching() const { return fetches_.size(); }
   // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
   // read before the next checkpoint has finished, so V4 can wait.
   uint64_t cool(uint64_t bytes, bool unread = false);
@@ -210,20 +220,20 @@ class PartStore {
   bool withholds_ = false;
   bool defers_reads_ = false;
   uint64_t bytes_ = 0;  // of by_ref_
-  uint64_t dead_bytes_ = 0, unwritten_bytes_ = 0;
+  uint64_t dead_bytes_ = 0, unwritten_bytes_ = 0, changed_page_bytes_ = 0;
   std::deque<std::shared_ptr<Parts>> to_sweep_;
 
   // Parts that have both a record and their bytes are in one of these lists, the oldest first.
-  // Only a pinned page may be in none.
+  // Only a page that is pinned, or has a field that expires, may be in none.
   PartLink written_;  // pages, which are the first to go when memory is short
-  PartLink wanted_;   // pages of large values that were read, or are about to be
-  PartLink recent_;   // the same of other values, and the pages at their ends
+  PartLink wanted_;   // pages of large queues that were read, or are about to be
+  PartLink recent_;   // the same of other values, and the pages at the ends of short queues
   PartLink spent_;    // other parts: their value is in memory in another form
   uint64_t wanted_bytes_ = 0, recent_bytes_ = 0;
   uint64_t groups_bytes_ = 0;  // of all heads
   uint64_t entered_ = 0;       // pages that consumers have come to
   uint64_t cold_count_ = 0;
-  size_t fetches_ = 0;
+  std::unordered_map<RecordRef, std::vector<std::function<void()>>> fetches_;  // with who waits
   Lifetime lifetime_;
 };
 

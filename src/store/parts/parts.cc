@@ -2,6 +2,7 @@
 #include "store/parts/parts.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -41,6 +42,11 @@ Part* Parts::insert(Part* part, Part* before) {
   ++count_;
   bytes_ += part->size;
   return part;
+}
+
+void Parts::insert_unwritten(Part* page, Part* before) {
+  insert(page, before)->unwritten = store() != nullptr;
+  if (page->unwritten) store()->changed_page_bytes_ += page->size;
 }
 
 Part* Parts::replace(Part* part) {
@@ -126,6 +132,15 @@ bool Parts::compact(bool from_first) {
 }
 
 void Parts::load_cold(Part& part) const { store_with(store()).load(part); }
+
+void Parts::load(std::span<Part* const> pages) const {
+  if (std::ranges::count(pages, nullptr, &Part::data) > 0) store_with(store()).load(pages);
+}
+
+void Parts::use(Part& page) const {
+  if (page.data == nullptr) return load(std::array{&page});
+  if (page.ref != 0 && !page.moving && store() != nullptr) store()->want(page);
+}
 
 std::string Parts::read(const Part& part) const { return store_with(store()).read(part); }
 

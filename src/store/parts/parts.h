@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -50,6 +51,8 @@ class Parts : public std::enable_shared_from_this<Parts> {
   // --- changing: by the value that owns these ---
   // Puts a part, which is taken over, before another; null: behind all.
   Part* insert(Part* part, Part* before);
+  // Does the same for a page of a hash or set, which counts as changed until it has a record.
+  void insert_unwritten(Part* page, Part* before);
   // Whether the part is to stay as it is.
   bool frozen(const Part& part) const { return part.ref != 0 || part.born <= newest_held_; }
   // Gives the part, or a copy that has taken its place. REQUIRES: it is in memory.
@@ -79,6 +82,10 @@ class Parts : public std::enable_shared_from_this<Parts> {
   void load(Part& part) const {
     if (part.data == nullptr) load_cold(part);
   }
+  // Does so for several pages, which a PageIsCold names together.
+  void load(std::span<Part* const> pages) const;
+  // Does so for a page of a hash or set, which is then among the last to leave memory.
+  void use(Part& page) const;
   // The bytes of a part that is not in memory, and stays so.
   std::string read(const Part& part) const;
   // A consumer has come to this part: those that follow it are fetched.

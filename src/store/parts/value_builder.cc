@@ -7,6 +7,7 @@
 
 #include "store/collection.h"
 #include "store/parts/in_parts.h"
+#include "store/parts/paged_table.h"
 #include "store/types/hash_table.h"
 #include "store/types/quicklist.h"
 #include "store/types/set_table.h"
@@ -18,7 +19,7 @@ namespace holdfast {
 
 ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
                            const CollectionLimits& limits, bool at_once)
-    : type_(type), size_(size), log_(has_pages(type) ? nullptr : &parts), limits_(limits) {
+    : type_(type), size_(size), log_(is_queue(type) ? nullptr : &parts), limits_(limits) {
   switch (type) {
     case ObjectType::kString:
       text_ = LargeBlock::copy_of("", size);
@@ -47,6 +48,13 @@ ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
   }
 }
 
+ValueBuilder::ValueBuilder(const Head& head, Parts& pages, const CollectionLimits& limits)
+    : type_(head.type),
+      size_(head.size),
+      log_(nullptr),
+      limits_(limits),
+      value_{Encoding::kPaged, new PagedTable(head.type, pages, limits)} {}
+
 ValueBuilder::~ValueBuilder() {
   if (value_.data != nullptr) destroy_collection(type_, value_);
 }
@@ -68,6 +76,7 @@ void ValueBuilder::omit_order() {
 }
 
 bool ValueBuilder::add_page(Part& page) {
+  if (PagedTable* table = paged_table(value_)) return table->append_page(page);
   if (type_ == ObjectType::kStream) return static_cast<Stream*>(value_.data)->append_page(page);
   static_cast<Quicklist*>(value_.data)->append_page(page);
   return true;
@@ -112,6 +121,10 @@ bool ValueBuilder::finish(std::string_view state) {
   if (type_ == ObjectType::kStream) {
     return take_stream_state(state, log_ != nullptr, static_cast<Stream*>(value_.data)) &&
            size_now() == size_;
+  }
+  if (PagedTable* table = paged_table(value_)) {
+    if (state.size() != sizeof table->seed) return false;
+    table->seed = load_fixed<uint64_t>(std::exchange(state, {}).data());
   }
   if (type_ == ObjectType::kZset && orders_) static_cast<ZsetIndex*>(value_.data)->order_now();
   return state.empty() && size_ > 0 && size_now() == size_;

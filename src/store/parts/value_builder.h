@@ -9,6 +9,7 @@
 #include "base/large_block.h"
 #include "options/collection_limits.h"
 #include "store/object.h"
+#include "store/parts/part_records.h"
 #include "store/parts/parts.h"
 
 namespace holdfast {
@@ -19,6 +20,8 @@ class ValueBuilder {
   // thread, so a sorted set is put in order at the end, which is several times faster.
   ValueBuilder(ObjectType type, uint64_t size, Parts& parts, const CollectionLimits& limits,
                bool at_once);
+  // Of a PagedTable.
+  ValueBuilder(const Head& head, Parts& pages, const CollectionLimits& limits);
   ~ValueBuilder();
   ValueBuilder(const ValueBuilder&) = delete;
   ValueBuilder& operator=(const ValueBuilder&) = delete;
@@ -30,11 +33,11 @@ class ValueBuilder {
   void omit_order();
 
   // Each of these says false if what it is given cannot be a part of such a value.
-  // The next page of a list or stream, which need not be in memory.
+  // The next page, which need not be in memory.
   bool add_page(Part& page);
   // The stream's head is `logged`: add_changes() will be given these parts, behind its pages.
   void expect_log(Parts& log) { log_ = &log; }
-  // The next part of any other type, or of that log.
+  // The next part of a change log.
   bool add_changes(std::string_view bytes);
   // `state`: as the head has it.
   bool finish(std::string_view state);
@@ -49,7 +52,7 @@ class ValueBuilder {
 
   const ObjectType type_;
   const uint64_t size_;
-  Parts* log_;  // null: it is a list, or a stream without one
+  Parts* log_;  // null: the value has none
   const CollectionLimits limits_;
   Collection value_;
   std::shared_ptr<LargeBlock> text_;  // of a string

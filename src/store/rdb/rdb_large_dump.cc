@@ -14,20 +14,32 @@
 #include "store/rdb/lzf.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/types/hash.h"
+#include "store/types/hash_forms.h"
 #include "store/types/list.h"
+#include "store/types/set.h"
 #include "store/types/stream/stream.h"
 
 namespace holdfast {
 namespace {
 
-// A list or stream has a node in the file for each page.
+// A list or stream has a node in the file for each page, and a hash or set has the page's entries.
 class PagesDump final : public RdbLargeDump {
  public:
-  PagesDump(const Object& object, Parts& pages)
-      : list_(object.type() == ObjectType::kList),
-        reader_(Hold(pages), {}),
-        head_(list_ ? list_head(pages.count()) : stream_head(pages.count(), true)),
-        tail_(list_ ? "" : stream_state(Stream::of(object), true)) {}
+  explicit PagesDump(const Object& object)
+      : type_(object.type()), reader_(Hold(pages_to_hold(object)), {}) {
+    const Collection value = object.collection();
+    if (type_ == ObjectType::kList) {
+      head_ = list_head(reader_.hold().count());
+    } else if (type_ == ObjectType::kStream) {
+      head_ = stream_head(reader_.hold().count(), true);
+      tail_ = stream_state(Stream::of(object), true);
+    } else if (type_ == ObjectType::kHash) {
+      first_ms_ = hash_next_expiry_ms(value);
+      encode_hash_head(first_ms_, hash_size(value), &head_);
+    } else {
+      encode_set_of({}, set_size(value), &head_);
+    }
+  }
 
   Step step(std::string* out) override {
     if (reader_.hold().lost()) return Step::kLost;
@@ -38,15 +50,31 @@ class PagesDump final : public RdbLargeDump {
     }
     if (!reader_.ready()) return Step::kWaits;
     const PartReader::Taken page = reader_.take();
-    (list_ ? dump_list_page : dump_stream_page)(page.label, page.bytes, out);
+    if (is_queue(type_)) {
+      (type_ == ObjectType::kList ? dump_list_page : dump_stream_page)(page.label, page.bytes, out);
+    } else {
+      put_entries({page.label, page.bytes}, out);
+    }
     return Step::kMore;
   }
 
  private:
-  const bool list_;
+  void put_entries(const TablePage& page, std::string* out) const {
+    for (uint32_t i = 0; i < page.count(); ++i) {
+      const PageEntry entry = page.entry(i);
+      if (type_ == ObjectType::kSet) {
+        put_rdb_string(entry.member(), out);
+      } else {
+        encode_field(first_ms_, entry.field(), entry.value(), entry.expire_at_ms(), out);
+      }
+    }
+  }
+
+  const ObjectType type_;
   PartReader reader_;
   std::string head_;  // until it is written
-  const std::string tail_;
+  std::string tail_;
+  int64_t first_ms_ = kNoFieldExpires;
 };
 
 class TableDump final : public RdbLargeDump {
@@ -186,14 +214,16 @@ std::unique_ptr<RdbLargeDump> RdbLargeDump::of(const Object& object, Keyspace& k
     const PartStore::StoredHead* head = keyspace.parts().head(object.ref());
     return head == nullptr ? nullptr : std::make_unique<ColdDump>(object.type(), *head, keyspace);
   }
-  if (Parts* pages = pages_of(object, limits)) return std::make_unique<PagesDump>(object, *pages);
+  if (dialect != RdbDialect::kRedis74 && object.type() == ObjectType::kHash &&
+      hash_next_expiry_ms(object.collection()) != kNoFieldExpires) {
+    return nullptr;  // It has to be translated.
+  }
+  if (pages_of(object, limits) != nullptr) return std::make_unique<PagesDump>(object);
   if (object.memory() < limits.large_bytes) return nullptr;
   if (object.encoding() == Encoding::kLarge) {
     return std::make_unique<StringDump>(object.large()->value, limits.part_bytes);
   }
-  const bool translated = dialect != RdbDialect::kRedis74 && object.type() == ObjectType::kHash &&
-                          hash_next_expiry_ms(object.collection()) != kNoFieldExpires;
-  if (translated || !has_pieces(object)) return nullptr;
+  if (!has_pieces(object)) return nullptr;
   return std::make_unique<TableDump>(object, limits.part_bytes);
 }
 

@@ -58,6 +58,7 @@ void LargeCollection::take_item(RdbWalk& in, RdbPiece& piece) {
   std::string element;
   if (in.ok() && piece.decode(raw, &element)) {
     piece.extend(type_ == kList ? "RPUSH" : "SADD", element);
+    if (type_ == kSet) ++piece.members;
   }
 }
 
@@ -110,6 +111,7 @@ void LargeCollection::take_field(RdbWalk& in, RdbPiece& piece) const {
   if (!piece.goes_on(!overflows && first_ms_ >= 0 && (at_ms > 0 || at_ms == -1))) return;
   piece.extend("HSET", field);
   piece.extend("HSET", value);
+  ++piece.members;
   if (at_ms > 0)
     piece.begin({"HPEXPIREAT", piece.key, std::to_string(at_ms), "FIELDS", "1", field});
 }

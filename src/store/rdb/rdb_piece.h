@@ -34,10 +34,15 @@ struct RdbPiece {
     if (commands.empty()) begin({name, key});
     add_to(commands.front(), word);
   }
-  bool full() const { return bytes > enough_bytes; }
+  // Each member of a hash or set may cost the server a page, and a command has all its pages in
+  // memory at once.
+  bool full() const {
+    constexpr size_t kMaxMembers = 256;
+    return bytes > enough_bytes || members >= kMaxMembers;
+  }
   void clear() {
     commands.clear();
-    bytes = 0;
+    bytes = members = 0;
   }
 
   static std::vector<std::string_view> words_of(const Command& command) {
@@ -57,6 +62,7 @@ struct RdbPiece {
 
   std::string key;
   size_t enough_bytes = 0;
+  size_t members = 0;  // of a hash or set
   Wanted wanted = Wanted::kExact;
   bool damaged = false;  // RESTORE would refuse the value, so no more commands are made.
   bool inexact = false;  // kStandard has left something out.

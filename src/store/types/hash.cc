@@ -26,6 +26,7 @@ Listpack hash_pack(const Collection& hash) {
 
 namespace {
 
+// It may be in pages instead, which those who change a hash have ruled out.
 bool is_hash_pack(const Collection& hash) { return hash.encoding != Encoding::kHashtable; }
 
 HashTable& hash_table_of(const Collection& hash) { return *static_cast<HashTable*>(hash.data); }
@@ -203,6 +204,7 @@ void expire(Reader& in, const CollectionLimits& limits, Collection* hash) {
 
 void hash_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* hash) {
+  if (PagedTable* paged = paged_table(*hash)) return paged->apply(type, operands);
   switch (type) {
     case EffectType::kHashSet:
       return hash_put(operands, false, limits, hash);
@@ -222,6 +224,7 @@ Collection hash_create() { return {Encoding::kListpack, nullptr}; }
 bool hash_destroy_some(Collection& hash, uint64_t* budget) {
   if (hash.data == nullptr) return true;
   if (*budget == 0) return false;
+  if (paged_table(hash) != nullptr) return PagedTable::destroy_some(hash, budget);
   if (is_hash_pack(hash)) {
     Listpack::destroy(hash_pack(hash).block());
     if (hash.encoding == Encoding::kListpackEx) delete static_cast<ExpiringListpack*>(hash.data);
@@ -240,6 +243,7 @@ bool hash_destroy_some(Collection& hash, uint64_t* budget) {
 size_t hash_memory(const Collection& hash) {
   if (hash.data == nullptr) return 0;
   if (!is_hash_pack(hash)) return hash_table_of(hash).memory();
+  if (const PagedTable* paged = paged_table(hash)) return paged->memory();
   const size_t head = hash.encoding == Encoding::kListpackEx ? malloc_usable_size(hash.data) : 0;
   return head + hash_pack(hash).memory();
 }
@@ -265,6 +269,7 @@ const CollectionType kHashType = {
 uint64_t hash_size(const Collection& hash) {
   if (hash.data == nullptr) return 0;
   if (!is_hash_pack(hash)) return hash_table_of(hash).size();
+  if (const PagedTable* paged = paged_table(hash)) return paged->size();
   return hash_pack(hash).count() / hash_pack_step(hash);
 }
 
@@ -274,6 +279,8 @@ const HashTable* hash_table(const Collection& hash) {
 
 FieldFinder::FieldFinder(const Collection& hash) : table_(hash_table(hash)) {
   if (table_ != nullptr) return;
+  paged_ = paged_table(hash);
+  if (paged_ != nullptr) return;
   pack_ = hash_pack(hash);
   at_ = pack_.first();
   step_ = hash_pack_step(hash);
@@ -291,6 +298,10 @@ std::optional<std::string_view> FieldFinder::value(std::string_view field, IntSc
     if (entry == nullptr) return std::nullopt;
     return entry->value();
   }
+  if (paged_ != nullptr) {
+    const std::optional<PageEntry> entry = paged_->find(field);
+    return entry ? std::optional(entry->value()) : std::nullopt;
+  }
   if (!find_in_pack(field)) return std::nullopt;
   return pack_.text(pack_.next(at_), scratch);
 }
@@ -301,6 +312,10 @@ std::optional<int64_t> FieldFinder::expiry(std::string_view field) {
     if (entry == nullptr) return std::nullopt;
     return entry->expire_at_ms();
   }
+  if (paged_ != nullptr) {
+    const std::optional<PageEntry> entry = paged_->find(field);
+    return entry ? std::optional(entry->expire_at_ms()) : std::nullopt;
+  }
   if (!find_in_pack(field)) return std::nullopt;
   return step_ == 3 ? pack_.get(pack_.next(pack_.next(at_))).number : 0;
 }
@@ -310,20 +325,25 @@ HashCursor::HashCursor(const Collection& hash) {
     entries_ = hash_table_of(hash).table().begin();
     return;
   }
+  if (PagedTable* paged = paged_table(hash)) {
+    paged_ = std::make_unique<PagedTable::Cursor>(*paged);
+    return;
+  }
   pack_ = hash_pack(hash);
   step_ = hash_pack_step(hash);
   at_ = pack_.first();
 }
 
+bool HashCursor::take(const auto& entry) {
+  if (!entry) return false;
+  field_ = entry->field();
+  value_ = entry->value();
+  expire_at_ms_ = entry->expire_at_ms();
+  return true;
+}
+
 bool HashCursor::next() {
-  if (step_ == 0) {
-    const HashEntry* entry = entries_.next();
-    if (entry == nullptr) return false;
-    field_ = entry->field();
-    value_ = entry->value();
-    expire_at_ms_ = entry->expire_at_ms();
-    return true;
-  }
+  if (step_ == 0) return paged_ == nullptr ? take(entries_.next()) : take(paged_->next());
   if (at_ == pack_.end()) return false;
   field_ = pack_.text(at_, field_scratch_);
   at_ = pack_.next(at_);
@@ -343,6 +363,10 @@ HashField hash_random(const Collection& hash, Random& random, IntScratch& field_
         [&random](uint64_t below) { return random.below(below); });
     return {entry->field(), entry->value()};
   }
+  if (PagedTable* paged = paged_table(hash)) {
+    const PageEntry entry = paged->draw(random);
+    return {entry.field(), entry.value()};
+  }
   const Listpack pack = hash_pack(hash);
   const uint64_t index = random.below(hash_size(hash)) * hash_pack_step(hash);
   const Listpack::Pos at = pack.seek(static_cast<int64_t>(index));
@@ -354,38 +378,58 @@ HashField hash_random(const Collection& hash, Random& random, IntScratch& field_
 int64_t hash_next_expiry_ms(const Collection& hash) {
   if (hash.encoding == Encoding::kListpackEx) return expiring(hash).next_ms;
   if (hash.encoding == Encoding::kHashtable) return hash_table_of(hash).next_expiry_ms();
+  if (const PagedTable* paged = paged_table(hash)) return paged->next_expiry_ms();
   return kNoFieldExpires;
+}
+
+namespace {
+
+// Calls visit(field) for up to `limit` of the fields that are due.
+void visit_due_fields(const Collection& hash, int64_t now_ms, uint32_t limit, const auto& visit) {
+  if (hash_next_expiry_ms(hash) > now_ms) return;
+  if (const HashTable* table = hash_table(hash)) {
+    return table->visit_due(now_ms, limit, [&](const HashEntry* entry) { visit(entry->field()); });
+  }
+  if (const PagedTable* paged = paged_table(hash)) {
+    return paged->visit_due(now_ms, limit, [&](const PageEntry& entry) { visit(entry.field()); });
+  }
+  for (HashCursor at(hash); limit > 0 && at.next();) {
+    if (at.expire_at_ms() == 0 || at.expire_at_ms() > now_ms) continue;
+    visit(at.field());
+    --limit;
+  }
+}
+
+}  // namespace
+
+uint64_t hash_count_due(const Collection& hash, int64_t now_ms) {
+  uint64_t count = 0;
+  visit_due_fields(hash, now_ms, UINT32_MAX, [&count](std::string_view) { ++count; });
+  return count;
 }
 
 uint32_t hash_take_due(const Collection& hash, int64_t now_ms, uint32_t limit,
                        std::string* operands) {
   uint32_t taken = 0;
-  if (hash_next_expiry_ms(hash) > now_ms) return 0;
-  if (!is_hash_pack(hash)) {
-    hash_table_of(hash).visit_due(now_ms, limit, [&](const HashEntry* entry) {
-      put_bytes(*operands, entry->field());
-      ++taken;
-    });
-    return taken;
-  }
-  HashCursor cursor(hash);
-  while (taken < limit && cursor.next()) {
-    if (cursor.expire_at_ms() == 0 || cursor.expire_at_ms() > now_ms) continue;
-    put_bytes(*operands, cursor.field());
+  visit_due_fields(hash, now_ms, limit, [&](std::string_view field) {
+    put_bytes(*operands, field);
     ++taken;
-  }
+  });
   return taken;
 }
 
 uint32_t hash_place_in_keyspace(const Collection& hash) {
   if (hash.encoding == Encoding::kListpackEx) return expiring(hash).place_in_keyspace;
   if (hash.encoding == Encoding::kHashtable) return hash_table_of(hash).place_in_keyspace;
+  if (const PagedTable* paged = paged_table(hash)) return paged->place_in_keyspace;
   return UINT32_MAX;
 }
 
 void set_hash_place_in_keyspace(const Collection& hash, uint32_t place) {
   if (hash.encoding == Encoding::kListpackEx) {
     expiring(hash).place_in_keyspace = place;
+  } else if (PagedTable* paged = paged_table(hash)) {
+    paged->place_in_keyspace = place;
   } else {
     hash_table_of(hash).place_in_keyspace = place;
   }

@@ -1,15 +1,17 @@
 // Hashes: fields with values. A small one is a listpack of field, value, field, value ...; one
 // whose fields (may) expire a listpack of field, value, expires at (0: never); a large one a
-// HashTable. A field that has expired is there until an effect deletes it: who reads a hash
-// deletes what is due before (CommandContext::find).
+// HashTable, or a PagedTable. A field that has expired is there until an effect deletes it: who
+// reads a hash deletes what is due before (CommandContext::find).
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 
 #include "base/random.h"
 #include "store/collection_type.h"
+#include "store/parts/paged_table.h"
 #include "store/types/hash_table.h"
 #include "store/types/listpack.h"
 
@@ -36,6 +38,7 @@ class FieldFinder {
   bool find_in_pack(std::string_view field);
 
   const HashTable* table_ = nullptr;
+  PagedTable* paged_ = nullptr;
   Listpack pack_{nullptr};
   Listpack::Pos at_ = 0;
   uint32_t step_ = 0;  // 0: there is no listpack
@@ -60,10 +63,13 @@ class HashCursor {
   int64_t expire_at_ms() const { return expire_at_ms_; }
 
  private:
+  bool take(const auto& entry);
+
   Listpack pack_{nullptr};
   Listpack::Pos at_ = 0;
   uint32_t step_ = 0;  // 0: a table
   HashTable::Table::Iterator entries_;
+  std::unique_ptr<PagedTable::Cursor> paged_;
   IntScratch field_scratch_, value_scratch_;
   std::string_view field_, value_;
   int64_t expire_at_ms_ = 0;
@@ -76,7 +82,7 @@ struct HashField {
 HashField hash_random(const Collection& hash, Random& random, IntScratch& field_scratch,
                       IntScratch& value_scratch);
 
-// The table of a large hash; null of a small one.
+// Null unless the hash is a HashTable.
 const HashTable* hash_table(const Collection& hash);
 
 // --- fields that expire ---
@@ -84,6 +90,8 @@ const HashTable* hash_table(const Collection& hash);
 inline constexpr int64_t kNoFieldExpires = INT64_MAX;
 // When the first field expires. O(1).
 int64_t hash_next_expiry_ms(const Collection& hash);
+// Takes a step for each field that is due.
+uint64_t hash_count_due(const Collection& hash, int64_t now_ms);
 // Appends up to `limit` of the fields that are due to `operands`, as kHashDelete takes them. Gives
 // how many.
 uint32_t hash_take_due(const Collection& hash, int64_t now_ms, uint32_t limit,

@@ -31,6 +31,10 @@ void hash_into_table(Collection* hash, uint64_t fields, uint64_t seed);
 inline constexpr char kRdbHash = 4, kRdbHashZipmap = 9, kRdbHashZiplist = 13, kRdbHashListpack = 16,
                       kRdbHashValkey = 22, kRdbHashExpiring = 24, kRdbHashExpiringListpack = 25;
 void encode_hash(const Collection& hash, std::string* out);
+// The same in steps. `first_ms`: kNoFieldExpires, or when the first field does.
+void encode_hash_head(int64_t first_ms, uint64_t fields, std::string* out);
+void encode_field(int64_t first_ms, std::string_view field, std::string_view value,
+                  int64_t expire_at_ms, std::string* out);
 std::unique_ptr<CollectionImage> begin_hash_image(const Collection& hash);
 bool decode_hash(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out);
 

@@ -182,7 +182,8 @@ bool decode_zipmap(Reader& in, const CollectionLimits& limits, Collection* out) 
   return map.at_end() && builder.take(out);
 }
 
-// `first_ms`: kNoFieldExpires, or when the first one does.
+}  // namespace
+
 void encode_hash_head(int64_t first_ms, uint64_t fields, std::string* out) {
   const bool expiring = first_ms != kNoFieldExpires;
   out->push_back(expiring ? kRdbHashExpiring : kRdbHash);
@@ -198,8 +199,6 @@ void encode_field(int64_t first_ms, std::string_view field, std::string_view val
   put_rdb_string(field, out);
   put_rdb_string(value, out);
 }
-
-}  // namespace
 
 void encode_hash(const Collection& hash, std::string* out) {
   const int64_t first_ms = hash_next_expiry_ms(hash);

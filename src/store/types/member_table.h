@@ -41,6 +41,8 @@ class MemberTable {
 
   const Table& table() const { return table_; }
   uint32_t size() const { return table_.size(); }
+  uint64_t seed() const { return seed_; }
+  bool has_images() const { return images_ != nullptr; }
   void reserve(uint64_t entries) { table_.reserve(entries); }
   const Entry* find(std::string_view name) const { return table_.find(MemberRef(name, seed_)); }
   // See prefetch_member().

@@ -118,7 +118,7 @@ bool set_add(Collection* set, std::string_view member, const CollectionLimits& l
 
 bool set_remove(Collection* set, std::string_view member) {
   if (set->data == nullptr) return false;
-  if (set->encoding == Encoding::kHashtable) return set_table_of(*set).remove(member);
+  if (set->encoding == Encoding::kHashtable) return set_table_of(*set).erase(member);
   if (set->encoding == Encoding::kListpack) {
     Listpack pack(set->data);
     const Listpack::Pos at = pack.find(pack.first(), member);
@@ -141,6 +141,7 @@ Collection set_create() { return {Encoding::kIntset, nullptr}; }
 bool set_destroy_some(Collection& set, uint64_t* budget) {
   if (set.data == nullptr) return true;
   if (*budget == 0) return false;
+  if (paged_table(set) != nullptr) return PagedTable::destroy_some(set, budget);
   if (set.encoding != Encoding::kHashtable) {
     destroy_form(set);
     --*budget;
@@ -157,6 +158,7 @@ bool set_destroy_some(Collection& set, uint64_t* budget) {
 size_t set_memory(const Collection& set) {
   if (set.data == nullptr) return 0;
   if (set.encoding == Encoding::kHashtable) return set_table_of(set).memory();
+  if (const PagedTable* paged = paged_table(set)) return paged->memory();
   return set.encoding == Encoding::kIntset ? Intset(set.data).memory()
                                            : Listpack(set.data).memory();
 }
@@ -171,6 +173,7 @@ uint64_t count_operands(Reader in) {
 
 void set_apply(EffectType type, Reader& in, const CollectionLimits& limits, Collection* set) {
   HF_ASSERT(type == EffectType::kSetAdd || type == EffectType::kSetRemove);
+  if (PagedTable* paged = paged_table(*set)) return paged->apply(type, in);
   const bool adds = type == EffectType::kSetAdd;
   const uint64_t count = adds ? count_operands(in) : 0;
   if (adds && set->data != nullptr) expect_members(set, count, limits);
@@ -276,6 +279,7 @@ const CollectionType kSetType = {set_create,  set_destroy_some, set_size,
 uint64_t set_size(const Collection& set) {
   if (set.data == nullptr) return 0;
   if (set.encoding == Encoding::kHashtable) return set_table_of(set).size();
+  if (const PagedTable* paged = paged_table(set)) return paged->size();
   return set.encoding == Encoding::kIntset ? Intset(set.data).count() : Listpack(set.data).count();
 }
 
@@ -290,6 +294,7 @@ bool set_contains(const Collection& set, std::string_view member) {
     const Listpack pack(set.data);
     return pack.find(pack.first(), member) != pack.end();
   }
+  if (PagedTable* paged = paged_table(set)) return paged->find(member).has_value();
   int64_t number;
   return parse_int64(member, &number) && Intset(set.data).contains(number);
 }
@@ -297,6 +302,7 @@ bool set_contains(const Collection& set, std::string_view member) {
 SetCursor::SetCursor(const Collection& set) : set_(set) {
   if (set.encoding == Encoding::kHashtable) entries_ = set_table_of(set).table().begin();
   if (set.encoding == Encoding::kListpack) at_ = Listpack(set.data).first();
+  if (PagedTable* paged = paged_table(set)) paged_ = std::make_unique<PagedTable::Cursor>(*paged);
 }
 
 bool SetCursor::next() {
@@ -315,6 +321,11 @@ bool SetCursor::next() {
     at_ = pack.next(at);
     return true;
   }
+  if (paged_ != nullptr) {
+    const std::optional<PageEntry> entry = paged_->next();
+    if (entry) member_ = entry->member();
+    return entry.has_value();
+  }
   const Intset ints(set_.data);
   if (at_ == ints.count()) return false;
   member_ = format_int64(ints.at(static_cast<uint32_t>(at_++)), scratch_.bytes);
@@ -328,6 +339,7 @@ std::string_view set_random(const Collection& set, Random& random, IntScratch& s
         .random_entry([&random](uint64_t below) { return random.below(below); })
         ->member();
   }
+  if (PagedTable* paged = paged_table(set)) return paged->draw(random).member();
   const uint64_t index = random.below(set_size(set));
   if (set.encoding == Encoding::kListpack) {
     const Listpack pack(set.data);

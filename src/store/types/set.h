@@ -1,14 +1,16 @@
 // Sets: a small one of integers only is an intset, another small one a listpack, a large one a
-// SetTable.
+// SetTable or a PagedTable.
 #pragma once
 
 #include <bitset>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/random.h"
 #include "store/collection_type.h"
+#include "store/parts/paged_table.h"
 #include "store/types/listpack.h"
 #include "store/types/set_table.h"
 
@@ -31,6 +33,7 @@ class SetCursor {
   const Collection set_;
   uint64_t at_ = 0;  // index or position
   SetTable::Table::Iterator entries_;
+  std::unique_ptr<PagedTable::Cursor> paged_;
   IntScratch scratch_;
   std::string_view member_;
 };
@@ -38,7 +41,7 @@ class SetCursor {
 // A member drawn with equal chances; an integer is printed into `scratch`. REQUIRES: not empty.
 std::string_view set_random(const Collection& set, Random& random, IntScratch& scratch);
 
-// The table of a large set; null of a small one.
+// Null unless the set is a SetTable.
 const SetTable* set_table(const Collection& set);
 
 // A set that is being made, outside of any key: of members that come one by one.

@@ -34,7 +34,7 @@ bool SetTable::add(std::string_view member) {
   return true;
 }
 
-bool SetTable::remove(std::string_view member) {
+bool SetTable::erase(std::string_view member) {
   SetEntry* entry = take(member);
   if (entry != nullptr) destroy(entry);
   return entry != nullptr;

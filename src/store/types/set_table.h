@@ -20,8 +20,8 @@ class SetTable : public MemberTable<SetEntry, &SetEntry::member> {
  public:
   using MemberTable::MemberTable;
 
-  bool add(std::string_view member);     // false when it is there already
-  bool remove(std::string_view member);  // false when it is not there
+  bool add(std::string_view member);    // false when it is there already
+  bool erase(std::string_view member);  // false when it is not there
   size_t memory() const { return sizeof(SetTable) + table_.memory() + entry_bytes_; }
 };
 

@@ -93,7 +93,7 @@ TEST_CASE("cold values: a value that is used stays, for one look") {
   w.find("idle")->set_used(false);
   const uint64_t round = w.replica.keyspace.cold().rounds();
   while (w.replica.keyspace.cold().rounds() == round) {
-    w.replica.keyspace.cold().cool_some([](const Object&) { return true; });
+    w.replica.keyspace.cold().cool_some([](DbId, const Object&) { return true; });
   }
   CHECK(w.cold("idle"));
   CHECK_FALSE(w.cold("used"));

@@ -11,6 +11,7 @@
 #include "replica/record_loader.h"
 #include "replica/shard_copy.h"
 #include "server/sync/rdb_export.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_file.h"
 #include "store/types/list.h"
 #include "tests/support/disk_group.h"
@@ -138,6 +139,53 @@ TEST_CASE("copies: a move keeps the contract" * doctest::test_suite("slow")) {
                [&] { return bytes; });
   reactor.remove_hook(hook);
   CHECK(contents(target) == contents(source.node.keyspace()));
+}
+
+TEST_CASE("copies: a large string or a hash in pages moves in short chunks while it changes" *
+          doctest::test_suite("slow")) {
+  for (const bool cold : {false, true}) {
+    DiskGroup group(5);
+    DiskGroup::Node& node = group.primary();
+    Keyspace &keyspace = node.keyspace(), target(1);
+    const auto change = [&](uint64_t n) {
+      std::string operands;
+      put_bytes(operands, std::to_string(n));
+      put_bytes(operands, std::string(100, 'v'));
+      node.replica->command(Effect::edit(EffectType::kHashSet, 0, keyspace.key("hash"), operands));
+    };
+    for (uint64_t n = 0; n < 100; ++n) change(n);
+    node.replica->command(
+        Effect::put_string(0, keyspace.key("string"), std::string(100'000, 's'), INT64_MAX / 2));
+    for (int round = 0; round < 2; ++round) {
+      group.step(50);
+      group.checkpoint(node);
+      if (cold) node.replica->cut_and_cool();
+    }
+    REQUIRE((group.find(node, "string")->cold() && paged_table(group.find(node, "hash"))) == cold);
+    uint64_t chunks = 0, sent_before = 0;
+    Pulled last;
+    const auto take = [&](Pulled chunk) {
+      CHECK(chunk.effects.size() < 5000);
+      const auto apply_one = [&](const Effect& effect) { apply(effect, chunks + 1, target); };
+      REQUIRE(read_effects(*chunk.effects.together(), target, apply_one).ok());
+      ++chunks;
+      last = std::move(chunk);
+    };
+    MoveSource move(
+        group.reactor, node.shard(), {.id = 1, .slots = kAllSlots}, {.move = 1, .at = {}}, true,
+        1000, [] { return 0; }, [&] { return chunks < sent_before + 2; }, take);
+    for (int i = 0; last.next != kSlotCount || last.at.seq != node.shard().last_seq(); ++i) {
+      REQUIRE(i < 2000);
+      if (i % 30 == 20 && i < 120) {
+        node.replica->command(Effect::write_range(0, keyspace.key("string"), 999 * i, "new"));
+        change(100 + i);
+      }
+      move.acknowledged(sent_before = chunks);
+      move.work();
+      group.step(5);
+    }
+    CHECK(contents(target) == contents(keyspace));
+  }
 }
 
 TEST_CASE("copies: an export keeps the contract" * doctest::test_suite("slow")) {

@@ -73,6 +73,11 @@ struct Store : SimStore {
   PartStore& parts() { return replica.keyspace.parts(); }
   Object& large() { return *replica.keyspace.find(0, replica.keyspace.key("large")); }
   void cool() { replica.shard.cold_values().cool(UINT64_MAX, 1'000'000); }
+  void cut_large() {
+    checkpoint();
+    replica.cut_and_cool();
+    REQUIRE(paged_table(&large()) != nullptr);
+  }
   const ColdStats& reads() { return replica.shard.cold_values().stats(); }
   // The images of all records, by their refs.
   std::map<RecordRef, std::string> records() {
@@ -387,7 +392,7 @@ TEST_CASE("parts: two exports get a collection as it was, warm or cold, though i
       const Model whole = contents(keyspace);
       store.checkpoint();
       if (cold) store.cool();
-      REQUIRE(store.large().cold() == (cold && !has_pages(type)));
+      REQUIRE(store.large().cold() == (cold && !is_queue(type)));
       const std::unique_ptr<RdbLargeDump> dumps[] = {
           RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis70),
           RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis74)};
@@ -406,6 +411,104 @@ TEST_CASE("parts: two exports get a collection as it was, warm or cold, though i
       CHECK(steps > 3);
     }
   }
+}
+
+TEST_CASE("parts: an export gets a hash or set as it was, while that is cut or in cold pages") {
+  for (const ObjectType type : {ObjectType::kHash, ObjectType::kSet}) {
+    for (const bool cold : {false, true}) {
+      SimDisk disk(1);
+      Store store(disk);
+      Keyspace& keyspace = store.replica.keyspace;
+      store.fill(type, 0, 300);
+      const Model whole = contents(keyspace);
+      store.cut_large();
+      if (cold) store.checkpoint();
+      store.cool();
+      CHECK((store.parts().cold_count() > 200) == cold);
+      const auto dump = RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis70);
+      uint64_t steps = 0;
+      const RestoredValue value = dumped(store, *dump, [&] {
+        if (++steps < 20) add(store.replica, type, 300 + steps);
+        if (steps == 20) store.erase("large");
+      });
+      store.replica.command(Effect::put_value(0, keyspace.key("large"), value.bytes, 0));
+      CHECK(contents(keyspace) == whole);
+    }
+  }
+}
+
+TEST_CASE("parts: the pages of a table take the place of its change log, but only in format 5") {
+  SimDisk disk(1);
+  Model expected;
+  {
+    Store store(disk);
+    store.fill(ObjectType::kHash, 0, 1000);
+    store.checkpoint();
+    store.parts().set_memory(1 << 30, 1 << 30);
+    CHECK(!store.replica.shard.checkpoint().cuts_instead(0, store.large()));
+    store.cut_large();
+    store.checkpoint();
+    store.fill(ObjectType::kHash, 1000, 1001);
+    CHECK(store.checkpoint_bytes() < 1000);
+    store.checkpoint();
+    for (const auto& [ref, image] : store.records()) {
+      CHECK(format_for_record(image) == StoreFormat::kOf03);
+    }
+    expected = contents(store.replica.keyspace);
+    store.engine.close();
+  }
+  CHECK(found_at_start(disk) == expected);
+}
+
+TEST_CASE("parts: members that cut tables at different times stay the same" *
+          doctest::test_suite("slow")) {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    DiskGroup group(seed);
+    uint64_t paged = 0;
+    group.load = true;
+    for (int round = 0; round < 60; ++round) {
+      DiskGroup::Node& node = *group.nodes[static_cast<NodeId>(1 + round % 3)];
+      node.replica->keys = 8;
+      group.step(30);
+      group.checkpoint(node);
+      node.replica->cut_and_cool();
+      for (int key = 0; key < 8; ++key) {
+        paged += paged_table(group.find(node, "key:" + std::to_string(key))) != nullptr;
+      }
+      if (round % 20 != 19) continue;
+      group.stop(node);
+      if (round == 39) group.outrun_absent();
+      node.cold = true;
+      group.start(node);
+    }
+    group.check_same();
+    CHECK(paged > 0);
+  }
+}
+
+TEST_CASE("parts: a new member gets a hash in pages, and a replica reads them ahead" *
+          doctest::test_suite("slow")) {
+  DiskGroup group(3);
+  DiskGroup::Node &primary = group.primary(), &late = group.backup();
+  group.stop(late);
+  for (uint64_t n = 0; n < 2000; ++n) add(*primary.replica, ObjectType::kHash, n);
+  group.step(50);
+  group.checkpoint(primary);
+  primary.replica->cut_and_cool();
+  group.outrun_absent();
+  group.cool(primary);
+  group.start(late);
+  group.check_same();
+  REQUIRE(paged_table(group.find(late, "large")) != nullptr);
+  group.checkpoint(late);
+  late.replica->cut_and_cool();
+  const ColdStats before = late.shard().cold_values().stats();
+  for (uint64_t n = 0; n < 200; ++n) add(*primary.replica, ObjectType::kHash, n * 7);
+  REQUIRE(group.until([&group] { return group.settled(); }));
+  CHECK(late.shard().cold_values().stats().waited == before.waited);
+  CHECK(late.shard().cold_values().stats().fetched - before.fetched == 200);
+  group.check_same();
 }
 
 TEST_CASE("parts: an export gets a large string in steps, whether it compresses or not" *
@@ -509,8 +612,8 @@ TEST_CASE("parts: a new member gets a value part by part while it changes" *
     late.cold = true;
     group.start(late);
     for (uint64_t n = 0; n < 200; ++n) {
-      if (has_pages(type)) add(*primary.replica, type, added++);
-      if (has_pages(type)) take(*primary.replica, type, n);
+      if (is_queue(type)) add(*primary.replica, type, added++);
+      if (is_queue(type)) take(*primary.replica, type, n);
       group.step(5);
     }
     group.check_same();

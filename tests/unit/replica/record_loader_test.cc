@@ -79,7 +79,7 @@ TEST_CASE("record loader: what was loaded counts as not used") {
   for (int i = 0; i < 100; ++i) loading.add(i, 1, 1000);
   REQUIRE(loading.loader.finish().ok());
   while (loading.keyspace.cold().rounds() == 0) {
-    loading.keyspace.cold().cool_some([](const Object&) { return true; });
+    loading.keyspace.cold().cool_some([](DbId, const Object&) { return true; });
   }
   for (int i = 0; i < 100; ++i) CHECK(loading.find(i)->cold());
 }

@@ -9,6 +9,7 @@
 
 #include "server/commands/data/values.h"
 #include "store/glob.h"
+#include "store/parts/paged_table.h"
 
 namespace holdfast {
 
@@ -59,6 +60,10 @@ class CollectionScan : public ScanArguments {
       if (position == 0 || seen >= count) break;
     }
     reply(position);
+  }
+  template <typename Visit>
+  void reply_from(PagedTable& table, Visit&& visit) {
+    reply(table.scan(static_cast<uint32_t>(cursor), count, visit));
   }
 
  private:

@@ -15,6 +15,7 @@
 #include "server/commands/data/values.h"
 #include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
+#include "server/request/needs.h"
 #include "server/sync/source_conn.h"
 #include "store/collection.h"
 #include "store/rdb/rdb_value.h"
@@ -195,12 +196,15 @@ void restore_command(CommandContext& c) {
 }
 
 constexpr CommandSpec kDumpCommands[] = {
-    kGenericRows.row(
-        "dump", 2, kReadonly, {kReadsKey}, dump_command, "2.6.0",
-        "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
-        "Redis objects composing the value and M their average size. For small string values the "
-        "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
-        "Return a serialized version of the value stored at the specified key.", "key"),
+    kGenericRows
+        .row("dump", 2, kReadonly, {kReadsKey}, dump_command, "2.6.0",
+             "O(1) to access the key and additional O(N*M) to serialize it, where N is the number "
+             "of "
+             "Redis objects composing the value and M their average size. For small string values "
+             "the "
+             "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+             "Return a serialized version of the value stored at the specified key.", "key")
+        .needing(needs_whole_tables),
     kGenericRows.in(kCatKeyspace | kCatDangerous)
         .row("restore", -4, kWrite | kDenyOom, {kOverwritesKey}, restore_command, "2.6.0",
              "O(1) to create the new key and additional O(N*M) to reconstruct the serialized "

@@ -11,6 +11,7 @@
 #include "server/commands/data/collection_scan.h"
 #include "server/commands/data/random_members.h"
 #include "server/commands/families.h"
+#include "server/request/needs.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -25,16 +26,7 @@ LiveFields::LiveFields(const CommandContext& c, const Object* hash) : hash_(hash
 }
 
 uint64_t LiveFields::size() const {
-  uint64_t live = size_of(hash_);
-  if (!hides_any()) return live;
-  if (const HashTable* large = hash_table(hash_->collection())) {
-    large->visit_due(due_by_ms_, UINT32_MAX, [&live](const HashEntry*) { --live; });
-    return live;
-  }
-  for (HashCursor at(hash_->collection()); at.next();) {
-    if (!shows(at.expire_at_ms())) --live;
-  }
-  return live;
+  return size_of(hash_) - (hides_any() ? hash_count_due(hash_->collection(), due_by_ms_) : 0);
 }
 
 std::optional<std::string_view> LiveFields::value(std::string_view field, IntScratch& scratch) {
@@ -259,43 +251,64 @@ void hscan_command(CommandContext& c) {
   };
   if (const HashTable* large = hash_table(hash.collection()))
     return scan.reply_from(large->table(), visit);
+  if (PagedTable* paged = paged_table(hash.collection())) return scan.reply_from(*paged, visit);
   for (HashCursor fields(hash.collection()); fields.next();) visit(fields);
   scan.reply(0);
 }
 
+void needs_fields_of_pairs(Needs& needs) { needs.members(1, 2, 2); }
+
 constexpr CommandSpec kHashCommands[] = {
-    kHashRows.row("hdel", -3, kWrite | kFast, {kRemovesFromKey}, hdel_command, "2.0.0",
-                  "O(N) where N is the number of fields to be removed.",
-                  "Deletes one or more fields and their values from a hash. Deletes the hash if no "
-                  "fields remain.",
-                  "key field [field ...]"),
-    kHashRows.row("hexists", 3, kReadonly | kFast, {kLooksAtKey}, hexists_command, "2.0.0", "O(1)",
-                  "Determines whether a field exists in a hash.", "key field"),
-    kHashRows.row("hget", 3, kReadonly | kFast, {kReadsKey}, hget_command, "2.0.0", "O(1)",
-                  "Returns the value of a field in a hash.", "key field"),
-    kHashRows.row("hgetall", 2, kReadonly, {kReadsKey}, hgetall_command, "2.0.0",
-                  "O(N) where N is the size of the hash.",
-                  "Returns all fields and values in a hash.", "key"),
-    kHashRows.row("hincrby", 4, kWrite | kDenyOom | kFast, {kChangesKey}, hincrby_command, "2.0.0",
-                  "O(1)",
-                  "Increments the integer value of a field in a hash by a number. Uses 0 as "
-                  "initial value if the field doesn't exist.",
-                  "key field increment"),
-    kHashRows.row("hincrbyfloat", 4, kWrite | kDenyOom | kFast, {kChangesKey}, hincrbyfloat_command,
-                  "2.6.0", "O(1)",
-                  "Increments the floating point value of a field by a number. Uses 0 as initial "
-                  "value if the field doesn't exist.",
-                  "key field increment:double"),
-    kHashRows.row("hkeys", 2, kReadonly, {kReadsKey}, hkeys_command, "2.0.0",
-                  "O(N) where N is the size of the hash.", "Returns all fields in a hash.", "key"),
+    kHashRows
+        .row("hdel", -3, kWrite | kFast, {kRemovesFromKey}, hdel_command, "2.0.0",
+             "O(N) where N is the number of fields to be removed.",
+             "Deletes one or more fields and their values from a hash. Deletes the hash if no "
+             "fields remain.",
+             "key field [field ...]")
+        .needing(needs_members),
+    kHashRows
+        .row("hexists", 3, kReadonly | kFast, {kLooksAtKey}, hexists_command, "2.0.0", "O(1)",
+             "Determines whether a field exists in a hash.", "key field")
+        .needing(needs_members),
+    kHashRows
+        .row("hget", 3, kReadonly | kFast, {kReadsKey}, hget_command, "2.0.0", "O(1)",
+             "Returns the value of a field in a hash.", "key field")
+        .needing(needs_members),
+    kHashRows
+        .row("hgetall", 2, kReadonly, {kReadsKey}, hgetall_command, "2.0.0",
+             "O(N) where N is the size of the hash.", "Returns all fields and values in a hash.",
+             "key")
+        .needing(needs_whole_tables),
+    kHashRows
+        .row("hincrby", 4, kWrite | kDenyOom | kFast, {kChangesKey}, hincrby_command, "2.0.0",
+             "O(1)",
+             "Increments the integer value of a field in a hash by a number. Uses 0 as "
+             "initial value if the field doesn't exist.",
+             "key field increment")
+        .needing(needs_fields_of_pairs),
+    kHashRows
+        .row("hincrbyfloat", 4, kWrite | kDenyOom | kFast, {kChangesKey}, hincrbyfloat_command,
+             "2.6.0", "O(1)",
+             "Increments the floating point value of a field by a number. Uses 0 as initial "
+             "value if the field doesn't exist.",
+             "key field increment:double")
+        .needing(needs_fields_of_pairs),
+    kHashRows
+        .row("hkeys", 2, kReadonly, {kReadsKey}, hkeys_command, "2.0.0",
+             "O(N) where N is the size of the hash.", "Returns all fields in a hash.", "key")
+        .needing(needs_whole_tables),
     kHashRows.row("hlen", 2, kReadonly | kFast, {kLooksAtKey}, hlen_command, "2.0.0", "O(1)",
                   "Returns the number of fields in a hash.", "key"),
-    kHashRows.row("hmget", -3, kReadonly | kFast, {kReadsKey}, hmget_command, "2.0.0",
-                  "O(N) where N is the number of fields being requested.",
-                  "Returns the values of all fields in a hash.", "key field [field ...]"),
-    kHashRows.row("hmset", -4, kWrite | kDenyOom | kFast, {kUpdatesKey}, hmset_command, "2.0.0",
-                  "O(N) where N is the number of fields being set.",
-                  "Sets the values of multiple fields.", "key field value [field value ...]"),
+    kHashRows
+        .row("hmget", -3, kReadonly | kFast, {kReadsKey}, hmget_command, "2.0.0",
+             "O(N) where N is the number of fields being requested.",
+             "Returns the values of all fields in a hash.", "key field [field ...]")
+        .needing(needs_members),
+    kHashRows
+        .row("hmset", -4, kWrite | kDenyOom | kFast, {kUpdatesKey}, hmset_command, "2.0.0",
+             "O(N) where N is the number of fields being set.",
+             "Sets the values of multiple fields.", "key field value [field value ...]")
+        .needing(needs_fields_of_pairs),
     kHashRows.row("hrandfield", -2, kReadonly, {kReadsKey}, hrandfield_command, "6.2.0",
                   "O(N) where N is the number of fields returned",
                   "Returns one or more random fields from a hash.", "key [count [WITHVALUES]]"),
@@ -305,18 +318,26 @@ constexpr CommandSpec kHashCommands[] = {
         "the cursor to return back to 0. N is the number of elements inside the collection.",
         "Iterates over fields and values of a hash.",
         "key cursor [MATCH pattern] [COUNT count] [NOVALUES]"),
-    kHashRows.row("hset", -4, kWrite | kDenyOom | kFast, {kUpdatesKey}, hset_command, "2.0.0",
-                  "O(1) for each field/value pair added, so O(N) to add N field/value pairs when "
-                  "the command is called with multiple field/value pairs.",
-                  "Creates or modifies the value of a field in a hash.",
-                  "key field value [field value ...]"),
-    kHashRows.row("hsetnx", 4, kWrite | kDenyOom | kFast, {kAddsToKey}, hsetnx_command, "2.0.0",
-                  "O(1)", "Sets the value of a field in a hash only when the field doesn't exist.",
-                  "key field value"),
-    kHashRows.row("hstrlen", 3, kReadonly | kFast, {kLooksAtKey}, hstrlen_command, "3.2.0", "O(1)",
-                  "Returns the length of the value of a field.", "key field"),
-    kHashRows.row("hvals", 2, kReadonly, {kReadsKey}, hvals_command, "2.0.0",
-                  "O(N) where N is the size of the hash.", "Returns all values in a hash.", "key"),
+    kHashRows
+        .row("hset", -4, kWrite | kDenyOom | kFast, {kUpdatesKey}, hset_command, "2.0.0",
+             "O(1) for each field/value pair added, so O(N) to add N field/value pairs when "
+             "the command is called with multiple field/value pairs.",
+             "Creates or modifies the value of a field in a hash.",
+             "key field value [field value ...]")
+        .needing(needs_fields_of_pairs),
+    kHashRows
+        .row("hsetnx", 4, kWrite | kDenyOom | kFast, {kAddsToKey}, hsetnx_command, "2.0.0", "O(1)",
+             "Sets the value of a field in a hash only when the field doesn't exist.",
+             "key field value")
+        .needing(needs_fields_of_pairs),
+    kHashRows
+        .row("hstrlen", 3, kReadonly | kFast, {kLooksAtKey}, hstrlen_command, "3.2.0", "O(1)",
+             "Returns the length of the value of a field.", "key field")
+        .needing(needs_members),
+    kHashRows
+        .row("hvals", 2, kReadonly, {kReadsKey}, hvals_command, "2.0.0",
+             "O(N) where N is the size of the hash.", "Returns all values in a hash.", "key")
+        .needing(needs_whole_tables),
 };
 
 }  // namespace

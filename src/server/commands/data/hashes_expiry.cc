@@ -5,10 +5,12 @@
 #include <string>
 
 #include "base/clock.h"
+#include "base/text/plain_text.h"
 #include "server/commands/data/expiry.h"
 #include "server/commands/data/hashes.h"
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
+#include "server/request/needs.h"
 #include "store/distinct_names.h"
 #include "store/types/hash.h"
 
@@ -321,55 +323,85 @@ void hsetex_command(CommandContext& c) {
   if (options.has_time()) c.notify(NotifyClass::kHash, "hexpire", hash.key);
 }
 
+// No option has the word FIELDS as its argument. Options that follow the fields count as fields,
+// which costs at most a page each.
+template <size_t kStep>
+void needs_listed_fields(Needs& needs) {
+  for (size_t i = 2; i < needs.args.size(); ++i) {
+    if (equals_ignoring_case(needs.args[i], "fields")) return needs.members(1, i + 2, kStep);
+  }
+}
+
 constexpr std::string_view kPerField = "O(N) where N is the number of specified fields";
 
 constexpr CommandSpec kFieldExpiryCommands[] = {
-    kHashRows.row("hexpire", -6, kWrite | kFast, {kUpdatesKey}, hexpire_command, "7.4.0", kPerField,
-                  "Set expiry for hash field using relative time to expire (seconds)",
-                  "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
-    kHashRows.row("hexpireat", -6, kWrite | kFast, {kUpdatesKey}, hexpireat_command, "7.4.0",
-                  kPerField, "Set expiry for hash field using an absolute Unix timestamp (seconds)",
-                  "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
-    kHashRows.row("hexpiretime", -5, kReadonly | kFast, {kReadsKey}, hexpiretime_command, "7.4.0",
-                  kPerField,
-                  "Returns the expiration time of a hash field as a Unix timestamp, in seconds.",
-                  "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hgetdel", -5, kWrite | kFast, {kTakesFromKey}, hgetdel_command, "8.0.0",
-                  kPerField, "Returns the value of a field and deletes it from the hash.",
-                  "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hgetex", -5, kWrite | kFast, {kChangesKey}, hgetex_command, "8.0.0", kPerField,
-                  "Get the value of one or more fields of a given hash key, and optionally set "
-                  "their expiration.",
-                  "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
-                  "unix-time-milliseconds | PERSIST] FIELDS numfields field [field ...]"),
-    kHashRows.row(
-        "hsetex", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hsetex_command, "8.0.0",
-        "O(N) where N is the number of fields being set.",
-        "Set the value of one or more fields of a given hash key, and optionally set their "
-        "expiration.",
-        "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
-        "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]"),
-    kHashRows.row("hpersist", -5, kWrite | kFast, {kUpdatesKey}, hpersist_command, "7.4.0",
-                  kPerField, "Removes the expiration time for each specified field",
-                  "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hpexpire", -6, kWrite | kFast, {kUpdatesKey}, hpexpire_command, "7.4.0",
-                  kPerField,
-                  "Set expiry for hash field using relative time to expire (milliseconds)",
-                  "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
-    kHashRows.row(
-        "hpexpireat", -6, kWrite | kFast, {kUpdatesKey}, hpexpireat_command, "7.4.0", kPerField,
-        "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
-        "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
-    kHashRows.row("hpexpiretime", -5, kReadonly | kFast, {kReadsKey}, hpexpiretime_command, "7.4.0",
-                  kPerField,
-                  "Returns the expiration time of a hash field as a Unix timestamp, in msec.",
-                  "key FIELDS numfields field [field ...]"),
-    kHashRows.row("hpttl", -5, kReadonly | kFast, {kReadsKey}, hpttl_command, "7.4.0", kPerField,
-                  "Returns the TTL in milliseconds of a hash field.",
-                  "key FIELDS numfields field [field ...]"),
-    kHashRows.row("httl", -5, kReadonly | kFast, {kReadsKey}, httl_command, "7.4.0", kPerField,
-                  "Returns the TTL in seconds of a hash field.",
-                  "key FIELDS numfields field [field ...]"),
+    kHashRows
+        .row("hexpire", -6, kWrite | kFast, {kUpdatesKey}, hexpire_command, "7.4.0", kPerField,
+             "Set expiry for hash field using relative time to expire (seconds)",
+             "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hexpireat", -6, kWrite | kFast, {kUpdatesKey}, hexpireat_command, "7.4.0", kPerField,
+             "Set expiry for hash field using an absolute Unix timestamp (seconds)",
+             "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hexpiretime", -5, kReadonly | kFast, {kReadsKey}, hexpiretime_command, "7.4.0",
+             kPerField,
+             "Returns the expiration time of a hash field as a Unix timestamp, in seconds.",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hgetdel", -5, kWrite | kFast, {kTakesFromKey}, hgetdel_command, "8.0.0", kPerField,
+             "Returns the value of a field and deletes it from the hash.",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hgetex", -5, kWrite | kFast, {kChangesKey}, hgetex_command, "8.0.0", kPerField,
+             "Get the value of one or more fields of a given hash key, and optionally set "
+             "their expiration.",
+             "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+             "unix-time-milliseconds | PERSIST] FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hsetex", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hsetex_command, "8.0.0",
+             "O(N) where N is the number of fields being set.",
+             "Set the value of one or more fields of a given hash key, and optionally set their "
+             "expiration.",
+             "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+             "PXAT "
+             "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]")
+        .needing(needs_listed_fields<2>),
+    kHashRows
+        .row("hpersist", -5, kWrite | kFast, {kUpdatesKey}, hpersist_command, "7.4.0", kPerField,
+             "Removes the expiration time for each specified field",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hpexpire", -6, kWrite | kFast, {kUpdatesKey}, hpexpire_command, "7.4.0", kPerField,
+             "Set expiry for hash field using relative time to expire (milliseconds)",
+             "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hpexpireat", -6, kWrite | kFast, {kUpdatesKey}, hpexpireat_command, "7.4.0",
+             kPerField, "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
+             "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hpexpiretime", -5, kReadonly | kFast, {kReadsKey}, hpexpiretime_command, "7.4.0",
+             kPerField, "Returns the expiration time of a hash field as a Unix timestamp, in msec.",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("hpttl", -5, kReadonly | kFast, {kReadsKey}, hpttl_command, "7.4.0", kPerField,
+             "Returns the TTL in milliseconds of a hash field.",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
+    kHashRows
+        .row("httl", -5, kReadonly | kFast, {kReadsKey}, httl_command, "7.4.0", kPerField,
+             "Returns the TTL in seconds of a hash field.",
+             "key FIELDS numfields field [field ...]")
+        .needing(needs_listed_fields<1>),
 };
 
 }  // namespace

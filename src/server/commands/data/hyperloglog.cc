@@ -1,7 +1,7 @@
 // HyperLogLog commands, over string values (store/types/hyperloglog.h).
 //
-// A dense value is changed by effects with the changed bytes only; a sparse one, at most a few
-// kilobytes, is put as a whole. PFCOUNT keeps its estimate in the value, as Redis does.
+// PFADD logs the changed bytes of a dense value, and the new elements of a sparse one, whose bytes
+// move. PFCOUNT keeps its estimate in the value, as Redis does.
 #include "store/types/hyperloglog.h"
 
 #include "replica/shard.h"
@@ -50,20 +50,28 @@ bool add_to_dense(CommandContext& c, const KeyRef& key) {
   return true;
 }
 
-// Raises the registers in a copy, and puts that as a whole. False when it is damaged (replied).
+// Raises the registers in a copy, and logs that unless the new elements are shorter. False when it
+// is damaged (replied).
 bool add_to_copy(CommandContext& c, const KeyRef& key, std::string value, bool fresh,
                  bool* changed) {
-  *changed = fresh;
+  std::string& elements = c.operands();
+  const bool was_short = value.size() < hll::kDenseBytes;
   for (size_t i = 2; i < c.argc(); ++i) {
     bool raised = false;
     if (!hll::raise(&value, hll::place_of(c.args[i]), c.options().hll_sparse_max_bytes, &raised)) {
       return refuse(c, kDamaged);
     }
-    *changed = *changed || raised;
+    if (raised && elements.size() < hll::kDenseBytes) put_bytes(elements, c.args[i]);
   }
+  *changed = fresh || !elements.empty();
   if (!*changed) return true;
-  hll::mark_outdated(&value);
-  hll_put(c, key, value);
+  if (!fresh && was_short && value.size() < hll::kDenseBytes && elements.size() < value.size() &&
+      c.shard().engine().info().allows(StoreFormat::kOf03)) {
+    c.edit(EffectType::kCountDistinct, key, elements);
+  } else {
+    hll::mark_outdated(&value);
+    hll_put(c, key, value);
+  }
   return true;
 }
 

@@ -290,11 +290,13 @@ constexpr CommandSpec kObjectSubcommands[] = {
 constexpr int kRemoved = kKeyRM | kKeyDelete;
 
 constexpr CommandSpec kKeyCommands[] = {
-    kGenericRows.row("copy", -3, kWrite | kDenyOom | kReachesOut,
-                     {kReadsKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)}, copy_command, "6.2.0",
-                     "O(N) worst case for collections, where N is the number of nested items. O(1) "
-                     "for string values.",
-                     "Copy a key", "source destination [DB destination-db] [REPLACE]"),
+    kGenericRows
+        .row("copy", -3, kWrite | kDenyOom | kReachesOut,
+             {kReadsKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)}, copy_command, "6.2.0",
+             "O(N) worst case for collections, where N is the number of nested items. O(1) "
+             "for string values.",
+             "Copy a key", "source destination [DB destination-db] [REPLACE]")
+        .needing(needs_whole_tables),
     kGenericRows.row("del", -2, kWrite, {KeySpec::range(kRemoved, 1, -1)}, del_command, "1.0.0",
                      "O(N) where N is the number of keys that will be removed. When a key to "
                      "remove holds a value other than a string, the individual complexity for this "
@@ -304,8 +306,10 @@ constexpr CommandSpec kKeyCommands[] = {
     kGenericRows.row("exists", -2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, -1)},
                      exists_command, "1.0.0", "O(N) where N is the number of keys to check.",
                      "Determine if a key exists", "key [key ...]"),
-    kGenericRows.row("move", 3, kWrite | kFast | kReachesOut, {kChangesKey}, move_command, "1.0.0",
-                     "O(1)", "Move a key to another database", "key db"),
+    kGenericRows
+        .row("move", 3, kWrite | kFast | kReachesOut, {kChangesKey}, move_command, "1.0.0", "O(1)",
+             "Move a key to another database", "key db")
+        .needing(needs_whole_tables),
     kGenericRows.container("object", kObjectSubcommands, "2.2.3",
                            "A container for object introspection commands"),
     kGenericRows

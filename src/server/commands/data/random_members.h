@@ -9,6 +9,7 @@
 
 #include "base/random.h"
 #include "server/commands/data/values.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 
@@ -49,19 +50,29 @@ Lookup begin_draws(CommandContext& c, ObjectType type, std::string_view with, Dr
   draws->repeats = count < 0;
   draws->count = static_cast<uint64_t>(std::abs(count));
   if (!draws->repeats) draws->count = std::min(draws->count, draws->size);
+  if (PagedTable* paged = draws->repeats ? paged_table(found.object) : nullptr) {
+    paged->expect_draws(draws->count, c.random());
+  }
   begin_items(c, draws->count, draws->paired);
   return found;
 }
 
 // Calls visit() for `count` different ones of the `size` members of a hash or a set, every choice
-// of them being equally likely. `large` is the collection's table, or null while it is compact.
+// of them being equally likely. `large` is the collection's table, if it has one.
 template <typename Cursor, typename Large, typename Visit>
 void sample(const Collection& collection, const Large* large, uint64_t size, uint64_t count,
             Random& random, Visit&& visit) {
-  if (large != nullptr && count * 3 < size) {
+  PagedTable* paged = paged_table(collection);
+  if ((large != nullptr || paged != nullptr) && count * 3 < size) {
     // Few of many are drawn one by one, and drawn again if they came before. O(count).
     std::unordered_set<const void*> drawn;
     drawn.reserve(count);
+    if (paged != nullptr)
+      paged->expect_draws(count + (count * (count - 1) + size - 1) / size, random);
+    while (paged != nullptr && drawn.size() < count) {
+      const PageEntry entry = paged->draw(random);
+      if (drawn.insert(entry.member().data()).second) visit(entry);
+    }
     while (drawn.size() < count) {
       const auto* entry =
           large->table().random_entry([&](uint64_t below) { return random.below(below); });
@@ -70,6 +81,7 @@ void sample(const Collection& collection, const Large* large, uint64_t size, uin
     return;
   }
   // Knuth 3.4.2, algorithm S. O(size).
+  if (paged != nullptr) paged->expect_draws(size, random);
   Cursor cursor(collection);
   for (uint64_t left = size; count > 0 && cursor.next(); --left) {
     if (random.below(left) >= count) continue;

@@ -11,6 +11,7 @@
 #include "server/commands/data/random_members.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
+#include "server/request/needs.h"
 #include "store/types/set.h"
 
 namespace holdfast {
@@ -70,6 +71,11 @@ void smove_command(CommandContext& c) {
   c.reply.integer(1);
 }
 
+void smove_needs(Needs& needs) {
+  needs.members(1, 3);
+  needs.members(2, 3);
+}
+
 // --- reading ---
 
 void sismember_command(CommandContext& c) {
@@ -102,6 +108,7 @@ void sscan_command(CommandContext& c) {
   };
   if (const SetTable* large = set_table(set.collection()))
     return scan.reply_from(large->table(), visit);
+  if (PagedTable* paged = paged_table(set.collection())) return scan.reply_from(*paged, visit);
   for (SetCursor members(set.collection()); members.next();) visit(members);
   scan.reply(0);
 }
@@ -322,39 +329,57 @@ constexpr std::string_view kIntersectionCost =
     "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.";
 
 constexpr CommandSpec kSetCommands[] = {
-    kSetRows.row("sadd", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, sadd_command, "1.0.0",
-                 "O(1) for each element added, so O(N) to add N elements when the command is "
-                 "called with multiple arguments.",
-                 "Adds one or more members to a set. Creates the key if it doesn't exist.",
-                 "key member [member ...]"),
+    kSetRows
+        .row("sadd", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, sadd_command, "1.0.0",
+             "O(1) for each element added, so O(N) to add N elements when the command is "
+             "called with multiple arguments.",
+             "Adds one or more members to a set. Creates the key if it doesn't exist.",
+             "key member [member ...]")
+        .needing(needs_members),
     kSetRows.row("scard", 2, kReadonly | kFast, {kLooksAtKey}, scard_command, "1.0.0", "O(1)",
                  "Returns the number of members in a set.", "key"),
-    kSetRows.row("sdiff", -2, kReadonly, {kReadAll}, sdiff_command, "1.0.0", kUnionCost,
-                 "Returns the difference of multiple sets.", "key [key ...]"),
-    kSetRows.row("sdiffstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sdiff_command,
-                 "1.0.0", kUnionCost, "Stores the difference of multiple sets in a key.",
-                 "destination:key key [key ...]"),
-    kSetRows.row("sinter", -2, kReadonly, {kReadAll}, sinter_command, "1.0.0", kIntersectionCost,
-                 "Returns the intersect of multiple sets.", "key [key ...]"),
-    kSetRows.row("sintercard", -3, kReadonly | kMovableKeys,
-                 {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, sintercard_command, "7.0.0",
-                 kIntersectionCost,
-                 "Returns the number of members of the intersect of multiple sets.",
-                 "numkeys key [key ...] [LIMIT limit:integer]"),
-    kSetRows.row("sinterstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sinter_command,
-                 "1.0.0", kIntersectionCost, "Stores the intersect of multiple sets in a key.",
-                 "destination:key key [key ...]"),
-    kSetRows.row("sismember", 3, kReadonly | kFast, {kLooksAtKey}, sismember_command, "1.0.0",
-                 "O(1)", "Determines whether a member belongs to a set.", "key member"),
-    kSetRows.row("smembers", 2, kReadonly, {kReadsKey}, smembers_command, "1.0.0",
-                 "O(N) where N is the set cardinality.", "Returns all members of a set.", "key"),
-    kSetRows.row("smismember", -3, kReadonly | kFast, {kReadsKey}, smismember_command, "6.2.0",
-                 "O(N) where N is the number of elements being checked for membership",
-                 "Determines whether multiple members belong to a set.", "key member [member ...]"),
-    kSetRows.row("smove", 4, kWrite | kFast,
-                 {kTakesFromKey, KeySpec::range(kKeyRW | kKeyInsert, 2, 2)}, smove_command, "1.0.0",
-                 "O(1)", "Moves a member from one set to another.",
-                 "source:key destination:key member"),
+    kSetRows
+        .row("sdiff", -2, kReadonly, {kReadAll}, sdiff_command, "1.0.0", kUnionCost,
+             "Returns the difference of multiple sets.", "key [key ...]")
+        .needing(needs_difference),
+    kSetRows
+        .row("sdiffstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sdiff_command,
+             "1.0.0", kUnionCost, "Stores the difference of multiple sets in a key.",
+             "destination:key key [key ...]")
+        .needing(needs_difference),
+    kSetRows
+        .row("sinter", -2, kReadonly, {kReadAll}, sinter_command, "1.0.0", kIntersectionCost,
+             "Returns the intersect of multiple sets.", "key [key ...]")
+        .needing(needs_intersection),
+    kSetRows
+        .row("sintercard", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+             sintercard_command, "7.0.0", kIntersectionCost,
+             "Returns the number of members of the intersect of multiple sets.",
+             "numkeys key [key ...] [LIMIT limit:integer]")
+        .needing(needs_intersection),
+    kSetRows
+        .row("sinterstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sinter_command,
+             "1.0.0", kIntersectionCost, "Stores the intersect of multiple sets in a key.",
+             "destination:key key [key ...]")
+        .needing(needs_intersection),
+    kSetRows
+        .row("sismember", 3, kReadonly | kFast, {kLooksAtKey}, sismember_command, "1.0.0", "O(1)",
+             "Determines whether a member belongs to a set.", "key member")
+        .needing(needs_members),
+    kSetRows
+        .row("smembers", 2, kReadonly, {kReadsKey}, smembers_command, "1.0.0",
+             "O(N) where N is the set cardinality.", "Returns all members of a set.", "key")
+        .needing(needs_whole_tables),
+    kSetRows
+        .row("smismember", -3, kReadonly | kFast, {kReadsKey}, smismember_command, "6.2.0",
+             "O(N) where N is the number of elements being checked for membership",
+             "Determines whether multiple members belong to a set.", "key member [member ...]")
+        .needing(needs_members),
+    kSetRows
+        .row("smove", 4, kWrite | kFast, {kTakesFromKey, KeySpec::range(kKeyRW | kKeyInsert, 2, 2)},
+             smove_command, "1.0.0", "O(1)", "Moves a member from one set to another.",
+             "source:key destination:key member")
+        .needing(smove_needs),
     kSetRows.row(
         "spop", -2, kWrite | kFast, {kTakesFromKey}, spop_command, "1.0.0",
         "Without the count argument O(1), otherwise O(N) where N is the value of the passed count.",
@@ -365,21 +390,27 @@ constexpr CommandSpec kSetCommands[] = {
                  "Without the count argument O(1), otherwise O(N) where N is the absolute value of "
                  "the passed count.",
                  "Get one or multiple random members from a set", "key [count]"),
-    kSetRows.row(
-        "srem", -3, kWrite | kFast, {kRemovesFromKey}, srem_command, "1.0.0",
-        "O(N) where N is the number of members to be removed.",
-        "Removes one or more members from a set. Deletes the set if the last member was removed.",
-        "key member [member ...]"),
+    kSetRows
+        .row("srem", -3, kWrite | kFast, {kRemovesFromKey}, srem_command, "1.0.0",
+             "O(N) where N is the number of members to be removed.",
+             "Removes one or more members from a set. Deletes the set if the last member was "
+             "removed.",
+             "key member [member ...]")
+        .needing(needs_members),
     kSetRows.row(
         "sscan", -3, kReadonly, {kReadsKey}, sscan_command, "2.8.0",
         "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
         "the cursor to return back to 0. N is the number of elements inside the collection.",
         "Iterates over members of a set.", "key cursor [MATCH pattern] [COUNT count]"),
-    kSetRows.row("sunion", -2, kReadonly, {kReadAll}, sunion_command, "1.0.0", kUnionCost,
-                 "Returns the union of multiple sets.", "key [key ...]"),
-    kSetRows.row("sunionstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sunion_command,
-                 "1.0.0", kUnionCost, "Stores the union of multiple sets in a key.",
-                 "destination:key key [key ...]"),
+    kSetRows
+        .row("sunion", -2, kReadonly, {kReadAll}, sunion_command, "1.0.0", kUnionCost,
+             "Returns the union of multiple sets.", "key [key ...]")
+        .needing(needs_whole_tables),
+    kSetRows
+        .row("sunionstore", -3, kWrite | kDenyOom, {kOverwritesKey, kReadRest}, sunion_command,
+             "1.0.0", kUnionCost, "Stores the union of multiple sets in a key.",
+             "destination:key key [key ...]")
+        .needing(needs_whole_tables),
 };
 
 }  // namespace

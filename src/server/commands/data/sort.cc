@@ -88,18 +88,27 @@ std::optional<std::string_view> lookup(const SortPass& pass, std::string_view pa
 
 void need_values_of(CommandContext& c, std::span<const std::string_view> patterns,
                     const std::vector<Item>& items) {
-  if (c.keyspace().cold().count() == 0) return;
-  std::unordered_set<const Object*> seen;
+  PartStore& parts = c.keyspace().parts();
+  if (c.keyspace().cold().count() + parts.cold_count() == 0) return;
+  std::unordered_set<const void*> seen;
   std::vector<const Object*> found;
+  std::vector<Part*> pages;
   for (std::string_view field; const std::string_view pattern : patterns) {
     for (const Item& item : items) {
       const std::optional<std::string> key = key_of_pattern(pattern, item.text, &field);
       if (!key) break;
       const Object* object = c.keyspace().find(c.db(), c.keyspace().key(*key));
-      if (object != nullptr && seen.insert(object).second) found.push_back(object);
+      if (const PagedTable* table = paged_table(object)) {
+        for (Part* page : table->pages_of({&field, 1})) {
+          if (seen.insert(page).second) pages.push_back(page);
+        }
+      } else if (object != nullptr && seen.insert(object).second) {
+        found.push_back(object);
+      }
     }
   }
   c.need_values(found);
+  parts.load(pages);
 }
 
 // --- arguments ---

@@ -8,6 +8,7 @@
 
 #include "server/commands/data/zsets.h"
 #include "server/commands/rows.h"
+#include "server/request/needs.h"
 #include "store/types/set.h"
 
 namespace holdfast {
@@ -219,46 +220,58 @@ constexpr std::string_view kZdiffCost =
     "the size of the first set, and K is the size of the result set.";
 
 constexpr CommandSpec kZsetCombineCommands[] = {
-    kZsetRows.row("zdiff", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
-                  zdiff_command, "6.2.0", kZdiffCost, "Subtract multiple sorted sets",
-                  "numkeys key [key ...] [WITHSCORES]"),
-    kZsetRows.row("zdiffstore", -4, kWrite | kDenyOom | kMovableKeys,
-                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zdiff_command,
-                  "6.2.0", kZdiffCost,
-                  "Subtract multiple sorted sets and store the resulting sorted set in a new key",
-                  "destination numkeys key [key ...]"),
-    kZsetRows.row("zinter", -3, kReadonly | kMovableKeys,
-                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zinter_command, "6.2.0", kZinterCost,
-                  "Intersect multiple sorted sets",
-                  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
-                  "<SUM | MIN | MAX | COUNT>] [WITHSCORES]"),
-    kZsetRows.row("zintercard", -3, kReadonly | kMovableKeys,
-                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zintercard_command, "7.0.0",
-                  "O(N*K) worst case with N being the smallest input sorted set, K being the "
-                  "number of input sorted sets.",
-                  "Intersect multiple sorted sets and return the cardinality of the result",
-                  "numkeys key [key ...] [LIMIT limit:integer]"),
-    kZsetRows.row("zinterstore", -4, kWrite | kDenyOom | kMovableKeys,
-                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zinter_command,
-                  "2.0.0", kZinterCost,
-                  "Intersect multiple sorted sets and store the resulting sorted set in a new key",
-                  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
-                  "[AGGREGATE <SUM | MIN | MAX | COUNT>]"),
-    kZsetRows.row("zunion", -3, kReadonly | kMovableKeys,
-                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zunion_command, "6.2.0",
-                  "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, "
-                  "and M being the number of elements in the resulting sorted set.",
-                  "Add multiple sorted sets",
-                  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
-                  "<SUM | MIN | MAX | COUNT>] [WITHSCORES]"),
-    kZsetRows.row("zunionstore", -4, kWrite | kDenyOom | kMovableKeys,
-                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zunion_command,
-                  "2.0.0",
-                  "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, "
-                  "and M being the number of elements in the resulting sorted set.",
-                  "Add multiple sorted sets and store the resulting sorted set in a new key",
-                  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
-                  "[AGGREGATE <SUM | MIN | MAX | COUNT>]"),
+    kZsetRows
+        .row("zdiff", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+             zdiff_command, "6.2.0", kZdiffCost, "Subtract multiple sorted sets",
+             "numkeys key [key ...] [WITHSCORES]")
+        .needing(needs_difference),
+    kZsetRows
+        .row("zdiffstore", -4, kWrite | kDenyOom | kMovableKeys,
+             {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zdiff_command, "6.2.0",
+             kZdiffCost,
+             "Subtract multiple sorted sets and store the resulting sorted set in a new key",
+             "destination numkeys key [key ...]")
+        .needing(needs_difference),
+    kZsetRows
+        .row("zinter", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+             zinter_command, "6.2.0", kZinterCost, "Intersect multiple sorted sets",
+             "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
+             "<SUM | MIN | MAX | COUNT>] [WITHSCORES]")
+        .needing(needs_intersection),
+    kZsetRows
+        .row("zintercard", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+             zintercard_command, "7.0.0",
+             "O(N*K) worst case with N being the smallest input sorted set, K being the "
+             "number of input sorted sets.",
+             "Intersect multiple sorted sets and return the cardinality of the result",
+             "numkeys key [key ...] [LIMIT limit:integer]")
+        .needing(needs_intersection),
+    kZsetRows
+        .row("zinterstore", -4, kWrite | kDenyOom | kMovableKeys,
+             {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zinter_command, "2.0.0",
+             kZinterCost,
+             "Intersect multiple sorted sets and store the resulting sorted set in a new key",
+             "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+             "[AGGREGATE <SUM | MIN | MAX | COUNT>]")
+        .needing(needs_intersection),
+    kZsetRows
+        .row("zunion", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+             zunion_command, "6.2.0",
+             "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, "
+             "and M being the number of elements in the resulting sorted set.",
+             "Add multiple sorted sets",
+             "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
+             "<SUM | MIN | MAX | COUNT>] [WITHSCORES]")
+        .needing(needs_whole_tables),
+    kZsetRows
+        .row("zunionstore", -4, kWrite | kDenyOom | kMovableKeys,
+             {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zunion_command, "2.0.0",
+             "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, "
+             "and M being the number of elements in the resulting sorted set.",
+             "Add multiple sorted sets and store the resulting sorted set in a new key",
+             "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+             "[AGGREGATE <SUM | MIN | MAX | COUNT>]")
+        .needing(needs_whole_tables),
 };
 
 }  // namespace

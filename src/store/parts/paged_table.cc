@@ -1,0 +1,399 @@
+// See paged_table.h.
+#include "store/parts/paged_table.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "store/collection.h"
+#include "store/types/hash_table.h"
+#include "store/types/set_table.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint64_t kPositions = uint64_t{1} << HashTable::Table::kScanBits;
+
+// Calls visit() with the HashTable or SetTable.
+template <typename Visit>
+auto with_table(ObjectType type, const Collection& table, const Visit& visit) {
+  return type == ObjectType::kHash ? visit(*static_cast<HashTable*>(table.data))
+                                   : visit(*static_cast<SetTable*>(table.data));
+}
+
+PageEntry as_page_entry(const HashEntry& entry) { return {entry.field(), entry.value(), 0}; }
+PageEntry as_page_entry(const SetEntry& entry) { return {entry.member(), {}, 0}; }
+
+bool adds_name(EffectType type) {
+  return type == EffectType::kHashSet || type == EffectType::kHashUpdate ||
+         type == EffectType::kSetAdd;
+}
+
+PageEntry take_operand(EffectType type, Reader& in) {
+  const auto at_ms = static_cast<int64_t>(type == EffectType::kHashExpire ? in.varint() : 0);
+  const std::string_view name = in.sized_bytes();
+  const bool has_value = type == EffectType::kHashSet || type == EffectType::kHashUpdate;
+  return {name, has_value ? in.sized_bytes() : std::string_view(), at_ms};
+}
+
+// A page has up to 16 KiB.
+size_t table_page_bytes(const CollectionLimits& limits) { return limits.part_bytes * 2 / 7; }
+
+void make_distinct(std::vector<Part*>* pages) {
+  std::ranges::sort(*pages, {}, &Part::from);
+  pages->erase(std::ranges::unique(*pages).begin(), pages->end());
+}
+
+}  // namespace
+
+bool PagedTable::can_take(ObjectType type, const Collection& value) {
+  if (value.encoding != Encoding::kHashtable) return false;
+  if (type == ObjectType::kHash && static_cast<HashTable*>(value.data)->expiring() > 0)
+    return false;
+  return with_table(type, value,
+                    [](auto& table) { return table.size() > 1 && !table.has_images(); });
+}
+
+PagedTable::PagedTable(ObjectType type, Collection table, const CollectionLimits& limits)
+    : type_(type),
+      page_bytes_(table_page_bytes(limits)),
+      pages_(std::make_shared<Parts>()),
+      table_(table) {
+  HF_ASSERT(can_take(type, table));
+  with_table(type_, table_, [this](auto& whole) {
+    whole.changes.reset();
+    seed = whole.seed();
+    size_ = whole.size();
+    width_ = kPositions / std::clamp<uint64_t>(whole.memory() * 4 / 3 / page_bytes_, 1, size_);
+  });
+}
+
+PagedTable::PagedTable(ObjectType type, Parts& pages, const CollectionLimits& limits)
+    : type_(type), page_bytes_(table_page_bytes(limits)), pages_(pages.shared_from_this()) {}
+
+PagedTable::~PagedTable() {
+  if (table_.data != nullptr) destroy_collection(type_, table_);
+  Parts::let_go(std::move(pages_));
+}
+
+bool PagedTable::append_page(Part& page) {
+  const bool follows = listed_.empty() || listed_.back().page->to < page.from;
+  if (!follows || page.from > page.to || page.count == 0) return false;  // P1
+  listed_.push_back({page.from, &page});
+  count_page(page);
+  size_ += page.count;
+  return true;
+}
+
+void PagedTable::count_page(Part& page) {
+  max_count_ = std::max(max_count_, page.count);
+  if (page.due_ms != 0) due_.emplace(page.due_ms, &page);
+}
+
+size_t PagedTable::memory() const {
+  const size_t uncut = table_.data == nullptr ? 0 : collection_type(type_).memory(table_);
+  return sizeof(PagedTable) + uncut + pages_->bytes() + pages_->count() * sizeof(Part);
+}
+
+bool PagedTable::is_in_memory() const {
+  return std::ranges::all_of(listed_,
+                             [](const Listed& each) { return each.page->data != nullptr; });
+}
+
+bool PagedTable::destroy_some(Collection& value, uint64_t* budget) {
+  PagedTable* table = paged_table(value);
+  if (!collection_type(table->type_).destroy_some(table->table_, budget)) return false;
+  delete table;
+  value.data = nullptr;
+  return true;
+}
+
+// --- finding pages ---
+
+uint32_t PagedTable::position_of(std::string_view name) const {
+  return static_cast<uint32_t>(HashTable::Table::position_of(hash_of(name, seed)));
+}
+
+// Returns the index of the first page that begins behind the position.
+size_t PagedTable::index_behind(uint32_t position) const {
+  return static_cast<size_t>(std::ranges::upper_bound(listed_, position, {}, &Listed::from) -
+                             listed_.begin());
+}
+
+Part* PagedTable::listed_page(uint32_t position) const {
+  const size_t behind = index_behind(position);
+  Part* page = behind == 0 ? nullptr : listed_[behind - 1].page;
+  return page != nullptr && position <= page->to ? page : nullptr;
+}
+
+// Null: no name has that position.
+Part* PagedTable::page_at(uint32_t position) {
+  Part* page = listed_page(position);
+  return page != nullptr || table_.data == nullptr || cut(position) == 0 ? page
+                                                                         : listed_page(position);
+}
+
+std::vector<Part*> PagedTable::pages_of(std::span<const std::string_view> names) const {
+  std::vector<Part*> pages;
+  for (const std::string_view name : names) {
+    if (Part* page = listed_page(position_of(name))) pages.push_back(page);
+  }
+  make_distinct(&pages);
+  return pages;
+}
+
+std::vector<Part*> PagedTable::pages_of(EffectType type, Reader operands) const {
+  std::vector<std::string_view> names;
+  while (operands.ok() && !operands.at_end()) names.push_back(take_operand(type, operands).field());
+  return pages_of(names);
+}
+
+// --- cutting ---
+
+// Returns the range that a new page for the position would have. REQUIRES: it has none.
+PagedTable::Range PagedTable::free_range(uint32_t position) const {
+  const size_t behind = index_behind(position);
+  uint64_t from = behind == 0 ? 0 : listed_[behind - 1].page->to + uint64_t{1};
+  uint64_t end = behind == listed_.size() ? kPositions : listed_[behind].from;
+  if (table_.data != nullptr) {  // P2
+    from = std::max(from, position - position % width_);
+    end = std::min(end, position - position % width_ + width_);
+  }
+  HF_ASSERT(from <= position && position < end);
+  return {static_cast<uint32_t>(from), static_cast<uint32_t>(end - 1)};
+}
+
+// Moves the names of the position's free range from the table into pages, and returns their bytes.
+uint64_t PagedTable::cut(uint32_t position) {
+  const Range range = free_range(position);
+  PageMaker made(page_bytes_);
+  const bool is_last = with_table(type_, table_, [&](auto& table) {
+    std::vector<std::pair<uint32_t, PageEntry>> found;
+    uint64_t place = range.from;
+    do {
+      place = table.table().scan(place, [&](const auto* entry) {
+        const uint32_t at = position_of(as_page_entry(*entry).field());
+        if (range.from <= at && at <= range.to) found.emplace_back(at, as_page_entry(*entry));
+      });
+    } while (place != 0 && place <= range.to);
+    std::ranges::sort(found, {}, [](const auto& each) { return each.first; });
+    for (const auto& [at, entry] : found) made.add(at, entry);
+    for (const auto& [at, entry] : found) table.erase(entry.field());
+    return table.size() == 0;
+  });
+  if (is_last) destroy_collection(type_, std::exchange(table_, {}));
+  const TablePage entries = made.page();
+  replace(index_behind(position), 0, entries, range);
+  return entries.bytes_of(0, entries.count());
+}
+
+bool PagedTable::cut_some(uint64_t bytes) {
+  constexpr uint64_t kBytesOfLook = 256;  // A range costs some time even if it is empty.
+  if (table_.data == nullptr) return false;
+  for (uint64_t done = 0; table_.data != nullptr && done < bytes; cut_to_ += width_) {
+    HF_ASSERT(cut_to_ < kPositions);  // P2
+    const auto position = static_cast<uint32_t>(cut_to_);
+    done += kBytesOfLook + (listed_page(position) == nullptr ? cut(position) : 0);
+  }
+  return true;
+}
+
+// --- reading ---
+
+TablePage PagedTable::read(Part& page) const {
+  pages_->use(page);
+  return {page, page.bytes()};
+}
+
+std::optional<PageEntry> PagedTable::find(std::string_view name) {
+  const uint32_t position = position_of(name);
+  Part* page = page_at(position);
+  if (page == nullptr) return std::nullopt;
+  const TablePage entries = read(*page);
+  const std::optional<uint32_t> index = entries.find(position, name);
+  return index ? std::optional(entries.entry(*index)) : std::nullopt;
+}
+
+// The labels tell how many pages have enough entries, so these are read together.
+uint64_t PagedTable::scan(uint32_t from, uint64_t count, const Visit& visit) {
+  constexpr uint64_t kMaxBytes = 1 << 20;
+  std::vector<Part*> pages;
+  uint64_t next = from, bytes = 0;
+  for (uint64_t found = 0; next < kPositions && found < count && bytes < kMaxBytes;) {
+    const auto position = static_cast<uint32_t>(next);
+    Part* page = page_at(position);
+    next = (page != nullptr ? page->to : free_range(position).to) + uint64_t{1};
+    if (page == nullptr) continue;
+    pages.push_back(page);
+    found += uint64_t{page->count} * (next - position) / (next - page->from);
+    bytes += page->size;
+  }
+  pages_->load(pages);
+  uint64_t seen = 0;
+  for (Part* page : pages) {
+    const TablePage entries = read(*page);
+    for (uint32_t i = entries.lower_bound(from); i < entries.count(); ++i, ++seen) {
+      const bool is_tied = i > 0 && entries.position(i) == entries.position(i - 1);
+      if (seen >= count && !is_tied) return entries.position(i);
+      visit(entries.entry(i));
+    }
+  }
+  return next % kPositions;
+}
+
+// Each page is as likely as its share of the entries.
+Part* PagedTable::pick_page(Random& random) {
+  const auto below = [&random](uint64_t end) { return random.below(end); };
+  if (table_.data != nullptr && below(size_) < collection_type(type_).size(table_)) {
+    return page_at(with_table(type_, table_, [&](auto& table) {
+      return position_of(as_page_entry(*table.table().random_entry(below)).field());
+    }));
+  }
+  while (true) {
+    Part* page = listed_[below(listed_.size())].page;
+    if (below(max_count_) < page->count) return page;
+  }
+}
+
+// A request that starts over would pick other pages, and never find them in memory. So the picks
+// are kept, and go to whoever draws once their pages have come.
+void PagedTable::expect_draws(uint64_t count, Random& random) {
+  std::vector<Part*> pages;
+  if (count > listed_.size() + 1) {
+    for (const Listed& each : listed_) pages.push_back(each.page);
+    return pages_->load(pages);
+  }
+  uint64_t ready = 0;
+  std::erase_if(picked_, [&](uint32_t position) {
+    const Part* page = listed_page(position);
+    if (page != nullptr && page->data != nullptr) ++ready;
+    return page == nullptr || (page->data == nullptr && !page->fetching);
+  });
+  for (; ready < count; ++ready) picked_.push_back(pages.emplace_back(pick_page(random))->from);
+  make_distinct(&pages);
+  pages_->load(pages);
+}
+
+PageEntry PagedTable::draw(Random& random) {
+  HF_ASSERT(size_ > 0);
+  while (true) {
+    for (size_t i = picked_.size(); i-- > 0;) {
+      Part* page = listed_page(picked_[i]);
+      if (page == nullptr || page->data == nullptr) continue;
+      picked_.erase(picked_.begin() + static_cast<ptrdiff_t>(i));
+      return read(*page).entry(static_cast<uint32_t>(random.below(page->count)));
+    }
+    expect_draws(1, random);
+  }
+}
+
+void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const {
+  for (const auto& [due_ms, page] : due_) {
+    if (due_ms > now_ms) return;
+    HF_ASSERT(page->data != nullptr);  // P3
+    const TablePage entries(*page, page->bytes());
+    for (uint32_t i = 0; i < entries.count(); ++i) {
+      const PageEntry entry = entries.entry(i);
+      if (entry.expire_at_ms() == 0 || entry.expire_at_ms() > now_ms) continue;
+      if (limit-- == 0) return;
+      visit(entry);
+    }
+  }
+}
+
+PagedTable::Cursor::Cursor(PagedTable& table) : table_(table) { table.cut_some(UINT64_MAX); }
+
+std::optional<PageEntry> PagedTable::Cursor::next() {
+  if (next_entry_ == page_.count()) {
+    if (next_page_ == table_.listed_.size()) return std::nullopt;
+    Part& page = *table_.listed_[next_page_++].page;
+    page_ = {page, {walk_.enter(page), page.size}};
+    next_entry_ = 0;
+  }
+  return page_.entry(next_entry_++);
+}
+
+// --- changing ---
+
+void PagedTable::apply(EffectType type, Reader& operands) {
+  while (operands.ok() && !operands.at_end()) {
+    const PageEntry operand = take_operand(type, operands);
+    if (operands.ok()) edit(type, operand);
+  }
+}
+
+void PagedTable::edit(EffectType type, const PageEntry& operand) {
+  const uint32_t position = position_of(operand.field());
+  const Part* page = page_at(position);
+  HF_ASSERT(page == nullptr || page->data != nullptr);  // V5
+  const TablePage old = page == nullptr ? TablePage() : TablePage(*page, page->bytes());
+  const std::optional<uint32_t> found = old.find(position, operand.field());
+  if (found ? type == EffectType::kSetAdd : !adds_name(type)) return;
+  const uint32_t at = found ? *found : old.lower_bound(position);
+  const PageEntry was = found ? old.entry(at) : PageEntry();
+  const bool removes = type == EffectType::kHashDelete || type == EffectType::kSetRemove;
+  PageMaker made(old.bytes_of(0, old.count()) + operand.field().size() + operand.value().size() +
+                 2 * kMaxVarintBytes);
+  made.add(old, 0, at);
+  if (!removes) {
+    made.add(position, {operand.field(), (type == EffectType::kHashExpire ? was : operand).value(),
+                        (type == EffectType::kHashUpdate ? was : operand).expire_at_ms()});
+  }
+  made.add(old, found ? at + 1 : at, old.count());
+  size_ = size_ + made.page().count() - old.count();
+  const size_t behind = index_behind(position);
+  if (page == nullptr) return replace(behind, 0, made.page(), free_range(position));
+  replace(behind - 1, 1, made.page(), {page->from, page->to});
+  if (removes && made.page().count() > 0) join_if_small(behind - 1);
+}
+
+// Only a neighbour that is in memory is joined (P4), and only when nothing lies between them (P2).
+void PagedTable::join_if_small(size_t index) {
+  if (table_.data != nullptr || listed_[index].page->size > page_bytes_ / 4) return;
+  for (size_t low = std::max<size_t>(index, 1) - 1; low <= index && low + 1 < listed_.size();
+       ++low) {
+    const Part &first = *listed_[low].page, &second = *listed_[low + 1].page;
+    if (first.data == nullptr || second.data == nullptr) continue;
+    if (uint64_t{first.size} + second.size > page_bytes_ * 3 / 4) continue;
+    PageMaker made(page_bytes_);
+    for (const Part* page : {&first, &second}) made.add({*page, page->bytes()}, 0, page->count);
+    return replace(low, 2, made.page(), {first.from, second.to});
+  }
+}
+
+// Puts pages with these entries, if there are any, in the place of `count` pages.
+void PagedTable::replace(size_t index, size_t count, const TablePage& entries, Range range) {
+  std::vector<Listed> fresh;
+  if (entries.count() > 0) divide(entries, 0, entries.count(), range, &fresh);
+  const auto place = listed_.begin() + static_cast<ptrdiff_t>(index);
+  for (const Listed& each : fresh) {
+    pages_->insert_unwritten(each.page, place == listed_.end() ? nullptr : place->page);
+    count_page(*each.page);
+  }
+  for (const Listed& old : std::span(place, count)) {
+    due_.erase({old.page->due_ms, old.page});
+    pages_->drop(old.page);
+  }
+  if (fresh.size() == count) {
+    std::ranges::copy(fresh, place);
+  } else {
+    listed_.insert(listed_.erase(place, place + static_cast<ptrdiff_t>(count)), fresh.begin(),
+                   fresh.end());
+  }
+}
+
+// Names of one position stay together, because a scan cannot stop between them.
+void PagedTable::divide(const TablePage& entries, uint32_t first, uint32_t end, Range range,
+                        std::vector<Listed>* out) const {
+  const uint32_t border = entries.position(first + (end - first) / 2);
+  const uint32_t middle = entries.lower_bound(border);
+  if (entries.bytes_of(first, end) > page_bytes_ && middle > first) {
+    divide(entries, first, middle, {range.from, border - 1}, out);
+    return divide(entries, middle, end, {border, range.to}, out);
+  }
+  Part* page = entries.make_part(first, end);
+  page->from = range.from;
+  page->to = range.to;
+  out->push_back({range.from, page});
+}
+
+}  // namespace holdfast
