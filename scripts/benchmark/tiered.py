@@ -13,7 +13,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from benchmark import rivals
 from benchmark.probes import forget_peak, proc_number, written_bytes
@@ -50,6 +50,13 @@ def read_bytes(server: Rival) -> int:
 
 def data_of(server: Rival) -> pathlib.Path:
     return server.directory / f"{server.name}-data"
+
+
+def shard_info(server: Rival) -> Any:
+    answer = server.cli("--json", "SHARD", "INFO")
+    if not answer.startswith("{"):
+        fail(f"{server.name} answers SHARD INFO with {answer!r}: {server.tail()}")
+    return json.loads(answer)
 
 
 def wait_for(what: str, condition: Callable[[], bool], seconds: float = 900) -> None:
@@ -179,10 +186,10 @@ class Upkeep:
               f"|---|{'--:|' * 6}", flush=True)
 
     def primary(self) -> Rival:
-        return next(server for server in self.servers if "role:master" in server.cli("INFO"))
+        return next(server for server in self.servers if shard_info(server)["role"] == "primary")
 
     def epoch(self) -> int:
-        return int(json.loads(self.primary().cli("--json", "SHARD", "INFO"))["epoch"])
+        return int(shard_info(self.primary())["epoch"])
 
     def copies_begun(self) -> int:
         logs = "".join(server.log_file.read_text(errors="replace") for server in self.servers)

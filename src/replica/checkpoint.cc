@@ -121,10 +121,10 @@ void Checkpoint::begin() {
 }
 
 // Each checkpoint takes only a few tables, so that it soon ends and frees their memory.
-bool Checkpoint::cuts_instead(DbId db, Object& object) {
+bool Checkpoint::cuts_instead(DbId db, Object& object, bool can_wait) {
   constexpr uint64_t kShareOfLimit = 32;
   if (stopped_ || engine_.out_of_space() || !parts_.wants_cut(object)) return false;
-  if (cut_bytes_ > keyspace_.parts().limit() / kShareOfLimit) return true;
+  if (cut_bytes_ > keyspace_.parts().limit() / kShareOfLimit) return can_wait;
   cut_bytes_ += object.memory();
   parts_.cut(object);
   rewrite(db, keyspace_.key(object.key()), object.ref());

@@ -105,7 +105,8 @@ class Checkpoint : private RecordOwner {
   }
   // Called for a value that is about to leave memory. True: it stays, because it is a hash or set
   // that is cut into pages instead, which can leave after the next checkpoint.
-  bool cuts_instead(DbId db, Object& object);
+  // `can_wait`: it also stays if its turn has not come yet.
+  bool cuts_instead(DbId db, Object& object, bool can_wait = true);
   bool has_cuts() const { return cut_bytes_ > 0; }
 
   // While the keyspace shows only what is committed, as at a start and on a follower: objects may

@@ -114,6 +114,41 @@ bool ColdValues::Ahead::add(std::string_view entry) {
   return has_room() && entry_bytes_ < kEntryBytes;
 }
 
+// A repair is not waited for, because that may need the entry to be held up first.
+bool ColdValues::Awaited::add(std::string_view entry) {
+  Keyspace& keyspace = values_.keyspace_;
+  bool is_surprise = false;
+  const auto add_value = [&](DbId db, const Object& object) {
+    if (!takes(object.ref())) return;
+    is_surprise = is_surprise || !values_.is_fetching(object);
+    values_.fetch(db, keyspace.key(object.key()), object, await(object.ref()), Until::kRead);
+  };
+  visit_cold_values(entry, keyspace, add_value, [&](Part& page) { is_surprise |= add(page); });
+  return is_surprise;
+}
+
+bool ColdValues::Awaited::add(Part& page) {
+  if (!takes(page.ref)) return false;
+  const bool is_surprise = !page.fetching;
+  parts_.fetch_page(page, await(page.ref));
+  return is_surprise;
+}
+
+ColdValues::Done ColdValues::Awaited::await(RecordRef ref) {
+  pinned_.insert(ref);
+  parts_.pin(ref);
+  ++count_;
+  return lifetime_.guard([this] {
+    HF_ASSERT(count_ > 0);
+    if (--count_ == 0) arrived_();
+  });
+}
+
+void ColdValues::Awaited::release() {
+  for (const RecordRef ref : pinned_) parts_.unpin(ref);
+  pinned_.clear();
+}
+
 void ColdValues::load_later(RecordRef ref) {
   if (std::exchange(loading_.at(ref).posted, true)) return;
   reactor_.post(lifetime_.guard([this, ref] { load_some(ref); }));

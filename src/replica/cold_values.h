@@ -55,6 +55,35 @@ class ColdValues {
     uint64_t entry_bytes_ = 0, value_bytes_ = 0;
   };
 
+  // Fetches what one entry needs, and keeps it in memory until release().
+  class Awaited {
+   public:
+    // `arrived` is called when all that was asked for has been read.
+    Awaited(ColdValues& values, Done arrived)
+        : values_(values), parts_(values.keyspace_.parts()), arrived_(std::move(arrived)) {}
+    ~Awaited() { release(); }
+    Awaited(const Awaited&) = delete;
+    Awaited& operator=(const Awaited&) = delete;
+
+    // Each of these asks for a record only once. If that is still cold then, it is damaged, which
+    // applying the entry finds and reports. True: some of it was not on its way yet.
+    bool add(std::string_view entry);
+    bool add(Part& page);
+    bool waits() const { return count_ > 0; }
+    void release();
+
+   private:
+    bool takes(RecordRef ref) const { return count_ < kMaxAhead && !pinned_.contains(ref); }
+    Done await(RecordRef ref);
+
+    ColdValues& values_;
+    PartStore& parts_;
+    const Done arrived_;
+    std::unordered_set<RecordRef> pinned_;
+    size_t count_ = 0;
+    Lifetime lifetime_;
+  };
+
   // All outlive this. An engine without refs: nothing is ever cold.
   ColdValues(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard);
   ~ColdValues();

@@ -19,7 +19,7 @@ Status LogApplier::step(LogSummary* applied, Seq upto) {
   HF_ASSERT(upto <= host_.core.committed().seq);
   const bool lacks_memory = host_.must_wait && host_.must_wait();
   if (lacks_memory) look_again();
-  if (lacks_memory || awaited_ > 0) {
+  if (lacks_memory || awaited_.waits()) {
     received_ = 0;  // What piles up meanwhile must not make one long step.
     return {};
   }
@@ -42,7 +42,7 @@ Status LogApplier::step(LogSummary* applied, Seq upto) {
       status = replay.add(entry);
       if (search_ != nullptr && status.ok()) status = replay.flush();
       search_.reset();
-      unpin();
+      awaited_.release();
       used += entry.size();
       return status.ok();
     });
@@ -93,26 +93,9 @@ bool LogApplier::waits_for_device(const EntryHeader& header, std::string_view en
   return renames;
 }
 
-// A value is fetched once. If it is still cold then, it is damaged, which applying the entry finds
-// and reports. A repair is not waited for, because that may need the entry to be held up first.
 bool LogApplier::has_its_values(Seq seq, std::string_view entry) {
-  ColdValues& values = host_.cold_values;
-  bool is_surprise = false;
-  visit_cold_values(
-      entry, host_.keyspace,
-      [&](DbId db, const Object& object) {
-        if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(object.ref())) return;
-        is_surprise = is_surprise || !values.is_fetching(object);
-        values.fetch(db, host_.keyspace.key(object.key()), object, await(object.ref()),
-                     ColdValues::Until::kRead);
-      },
-      [&](Part& page) {
-        if (awaited_ >= ColdValues::kMaxAhead || pinned_.contains(page.ref)) return;
-        is_surprise = is_surprise || !page.fetching;
-        host_.keyspace.parts().fetch_page(page, await(page.ref));
-      });
-  if (is_surprise) read_ahead(seq + 1);
-  return awaited_ == 0;
+  if (awaited_.add(entry)) read_ahead(seq + 1);
+  return !awaited_.waits();
 }
 
 void LogApplier::read_ahead(Seq from) {
@@ -139,7 +122,7 @@ bool LogApplier::has_its_pages(std::string_view entry, EntryReplay& replay, Stat
   if (parts.cold_count() == 0) return true;
   (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
     if (!edits_collection(effect.type) || !is_queue(edited_type(effect.type)) ||
-        effect.type == EffectType::kListRemove || awaited_ >= ColdValues::kMaxAhead) {
+        effect.type == EffectType::kListRemove) {
       return;
     }
     if (status->ok()) *status = replay.flush();
@@ -147,28 +130,12 @@ bool LogApplier::has_its_pages(std::string_view entry, EntryReplay& replay, Stat
     try {
       load_pages(effect, keyspace);
     } catch (const PageIsCold& cold) {
-      const RecordRef ref = cold.page->ref;
-      if (!pinned_.contains(ref)) parts.fetch_page(*parts.find(ref), await(ref));
+      awaited_.add(*parts.find(cold.page->ref));
     } catch (const ValueUnreadable&) {  // NOLINT(bugprone-empty-catch): applying it reports that
     }
     parts.defer_reads(false);
   });
-  return status->ok() && awaited_ == 0;
-}
-
-Task LogApplier::await(RecordRef ref) {
-  pinned_.insert(ref);
-  host_.keyspace.parts().pin(ref);
-  ++awaited_;
-  return lifetime_.guard([this] {
-    HF_ASSERT(awaited_ > 0);
-    if (--awaited_ == 0) go_on_soon();
-  });
-}
-
-void LogApplier::unpin() {
-  for (const RecordRef ref : pinned_) host_.keyspace.parts().unpin(ref);
-  pinned_.clear();
+  return status->ok() && !awaited_.waits();
 }
 
 // Whether the entry can be applied without a long search. Of several, the first is made ahead.

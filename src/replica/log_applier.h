@@ -10,7 +10,6 @@
 
 #include <functional>
 #include <memory>
-#include <set>
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
@@ -39,7 +38,6 @@ class LogApplier {
   };
 
   explicit LogApplier(Host host) : host_(std::move(host)) {}
-  ~LogApplier() { unpin(); }
   LogApplier(const LogApplier&) = delete;
   LogApplier& operator=(const LogApplier&) = delete;
 
@@ -56,9 +54,7 @@ class LogApplier {
   bool has_searched(std::string_view entry, EntryReplay& replay, Status* status);
   bool has_its_values(Seq seq, std::string_view entry);
   bool has_its_pages(std::string_view entry, EntryReplay& replay, Status* status);
-  Task await(RecordRef ref);
   void read_ahead(Seq from);
-  void unpin();
   void look_again();
   void go_on_soon();
 
@@ -69,9 +65,9 @@ class LogApplier {
   bool fetching_ = false;
   bool posted_ = false;
   bool looks_again_ = false;
-  std::set<RecordRef> pinned_;          // were fetched for the next entry
-  size_t awaited_ = 0;                  // of these
-  std::unique_ptr<ListSearch> search_;  // for the next entry
+  // These two are for the next entry.
+  ColdValues::Awaited awaited_{host_.cold_values, [this] { go_on_soon(); }};
+  std::unique_ptr<ListSearch> search_;
   int64_t log_clock_ms_ = 0;
   Lifetime lifetime_;
 };

@@ -122,7 +122,8 @@ uint32_t all_flags(const CommandSpec& spec) {
   uint32_t flags = spec.flags;
   if ((flags & kDenyOom) != 0 && !only_moves) flags |= kFillsDevice;
   const bool finds_pages =
-      is_one_of(spec.name, {"hscan", "sscan", "hrandfield", "srandmember", "spop"});
+      is_one_of(spec.name, {"hscan", "sscan", "hrandfield", "srandmember", "spop"}) ||
+      is_one_of(spec.name.substr(1, 4), {"inte", "diff"});  // SINTER, ZDIFFSTORE and their like
   if ((spec.categories & (kCatList | kCatStream)) != 0 || may_walk_pages(spec) || finds_pages) {
     flags |= kUsesPages;
   }

@@ -31,15 +31,17 @@ IndexedKey* new_key(std::string_view name) {
   return key;
 }
 
-Segment::Expiry expiry_of(const Object& object) {
-  const int64_t of_key_ms = object.expire_at_ms() == 0 ? INT64_MAX : object.expire_at_ms();
-  if (object.type() != ObjectType::kHash) return {of_key_ms, of_key_ms};
-  return {of_key_ms, std::min(of_key_ms, hash_next_expiry_ms(object.collection()))};
+// Due fields are hidden by a copy. So those of a hash that is larger than memory show until they
+// are deleted.
+int64_t first_field_due_ms(const Keyspace& keyspace, const Object& object) {
+  if (object.type() != ObjectType::kHash || object.cold()) return kNoFieldExpires;
+  const bool fits = paged_table(&object) == nullptr || keyspace.parts().has_room(object.memory());
+  return fits ? hash_next_expiry_ms(object.collection()) : kNoFieldExpires;
 }
 
-bool has_due_fields(const Object& object, int64_t now_ms) {
-  return object.type() == ObjectType::kHash && !object.cold() &&
-         hash_next_expiry_ms(object.collection()) <= now_ms;
+Segment::Expiry expiry_of(const Keyspace& keyspace, const Object& object) {
+  const int64_t of_key_ms = object.expire_at_ms() == 0 ? INT64_MAX : object.expire_at_ms();
+  return {of_key_ms, std::min(of_key_ms, first_field_due_ms(keyspace, object))};
 }
 
 bool is_mostly_dead(const Segment& segment) {
@@ -154,7 +156,7 @@ void Index::update(const KeyRef& key, bool needed, int64_t hidden_by_ms) {
   }
   if (object != nullptr && is_cold(*object)) return await(key, *object, needed);
   HashCopy live;
-  if (object != nullptr && has_due_fields(*object, hidden_by_ms)) {
+  if (object != nullptr && first_field_due_ms(keyspace_, *object) <= hidden_by_ms) {
     step_bytes_ += object->memory();
     live = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
     object = hash_size(live->collection()) > 0 ? live.get() : nullptr;
@@ -180,8 +182,8 @@ bool Index::amend_row(const IndexedKey& entry, const Object& object) {
   Segment& segment = *entry.segment;
   const bool is_swept = &segment != open_ && is_mostly_dead(segment);
   if (hold_.use_count() > 1 || is_swept || !segment.has_long_text(entry.row)) return false;
-  const bool amended =
-      read_fields(object).empty() && segment.amend(entry.row, expiry_of(object), values_);
+  const bool amended = read_fields(object).empty() &&
+                       segment.amend(entry.row, expiry_of(keyspace_, object), values_);
   drop_large_values();
   return amended;
 }
@@ -215,7 +217,7 @@ void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) 
     open_->recognize(*entry, values_);
     fault = count_terms(*definition_, row_room(), values_);
   }
-  open_->add(entry, key.slot, expiry_of(object),
+  open_->add(entry, key.slot, expiry_of(keyspace_, object),
              std::span(values_).first(fault.empty() ? values_.size() : 0));
   headroom_.take(std::max(open_->memory(), before) - before);  // Packing its vectors shrinks it.
   drop_large_values();
@@ -254,11 +256,12 @@ const Object& Index::value_of(std::string_view key) {
   const Object* object = keyspace_.find_value(db_, ref);
   HF_ASSERT(object != nullptr);                                              // X2
   if (paged_table(object) != nullptr) keyspace_.parts().defer_reads(false);  // A search goes on.
-  if (!has_due_fields(*object, kNoFieldExpires - 1)) return *object;
+  const int64_t due_ms = first_field_due_ms(keyspace_, *object);
+  if (due_ms == kNoFieldExpires) return *object;
   const IndexedKey* entry = std::as_const(keys_).find(ref);
   HF_ASSERT(entry != nullptr);
   const int64_t hidden_by_ms = entry->segment->due_ms(entry->row) - 1;
-  if (!has_due_fields(*object, hidden_by_ms)) return *object;
+  if (due_ms > hidden_by_ms) return *object;
   shown_ = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
   return *shown_;
 }

@@ -59,6 +59,24 @@ KeyRef CommandContext::key(size_t i) const {
   return i == first_key_index_ && i != 0 ? first_key_ : keyspace_->key(args[i]);
 }
 
+// Whatever the preparation has left out of a hash or set is asked for at once, or refused before
+// the first read. An intersection knows its other pages only when it has those of its shortest
+// input.
+void CommandContext::need_pages() {
+  if (command.spec.needs == nullptr || std::exchange(has_pages_, true)) return;
+  for (int round = 0; round < 2 && keyspace_->parts().cold_count() > 0; ++round) {
+    Needs needs(executor.shards(), from_source() ? Needs::Caller::kSource : Needs::Caller::kClient);
+    needs.add(command, args, client.settings.db);
+    if (needs.is_too_large) throw ValueTooLarge();
+    std::vector<Part*> pages;
+    for (const Needs::Found& found : needs.cold) {
+      if (found.shard == shard_) pages.insert(pages.end(), found.pages.begin(), found.pages.end());
+    }
+    if (pages.empty()) return;
+    keyspace_->parts().load(pages);
+  }
+}
+
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (borrows()) [[unlikely]] {
     origin.looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
@@ -71,6 +89,8 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (with_value && object->cold() && !(command.reads_length && object->cold_size().length > 0)) {
     object = keyspace_->find_value(db, key);
   }
+  if (object->encoding() == Encoding::kPaged && with_value) [[unlikely]]
+    need_pages();
   // The shard that has lent a key has judged its expiry, by the time of its own branch.
   if (borrows() && executor.shards().serving(owning_slot(db, key.slot)) != shard_) [[unlikely]] {
     return object;

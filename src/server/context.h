@@ -235,6 +235,7 @@ class CommandContext : public Call {
 
  private:
   Object* find(DbId db, const KeyRef& key, bool with_value);
+  void need_pages();
   void publish_event(std::string_view event, DbId db, const KeyRef& key);
 
   const Options& options_;
@@ -249,6 +250,7 @@ class CommandContext : public Call {
   KeyRef first_key_;            // hashed ahead of time by the session
   size_t first_key_index_ = 0;  // 0: none
   bool waits_ = false;
+  bool has_pages_ = false;
   mutable bool has_steps_ = false;
   Restart restart_ = Restart::kNone;
 };

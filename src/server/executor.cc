@@ -161,8 +161,6 @@ void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {
   NodeRequest& request = context.origin.request;
   request.nesting.meets_pages = !request.preparation || request.preparation->may_start_over();
   parts.defer_reads(request.nesting.meets_pages);
-  std::optional<PartStore::LoadLimit> limit;  // Lookups in a hash or set keep the pages they read.
-  if (!context.command.has(kUsesPages)) limit.emplace(parts);
   run(context, clock_ns);
   parts.defer_reads(request.nesting.meets_pages = false);
 }

@@ -131,15 +131,11 @@ void MemoryLimit::look_soon() {
 uint64_t MemoryLimit::cool_values(uint64_t used) {
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (exhausted_ && now_ns < cool_again_ns_) return 0;
-  const auto shards = hosted_.size();
-  const uint64_t wanted = used - low_mark(options_.memory_limit);
-  const int64_t budget_us = used > options_.memory_limit ? kUrgentBudgetUs : kCoolBudgetUs;
   uint64_t freed = 0;
   bool exhausted = true;
   for (const auto& hosted : hosted_) {
     if (hosted->shard.failed()) continue;
-    freed +=
-        cool_values(*hosted, wanted / shards, budget_us / static_cast<int64_t>(shards), &exhausted);
+    freed += cool_values(*hosted, used, &exhausted);
   }
   exhausted_ = exhausted;
   cool_again_ns_ = now_ns + kExhaustedMs * 1'000'000;
@@ -147,14 +143,17 @@ uint64_t MemoryLimit::cool_values(uint64_t used) {
 }
 
 // False in *exhausted when there may be more.
-uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us,
-                                  bool* exhausted) {
+uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted) {
+  const uint64_t limit = options_.memory_limit, bytes = (used - low_mark(limit)) / hosted_.size();
+  const int64_t budget_us = (used > limit ? kUrgentBudgetUs : kCoolBudgetUs) / std::ssize(hosted_);
+  // Only readers take memory so far, and they may bring tables in faster than those can be cut.
+  const bool can_wait = used <= limit + limit / 16;
   Shard& shard = hosted.shard;
   Keyspace& keyspace = shard.keyspace();
   Checkpoint& checkpoint = shard.checkpoint();
   const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [&](DbId db, Object& object) {
     const bool is_wanted = wanted_.bytes > 0 && object.key() == wanted_.key;
-    if (!checkpoint.cuts_instead(db, object)) return is_wanted;
+    if (!checkpoint.cuts_instead(db, object, can_wait)) return is_wanted;
     if (is_wanted) wanted_ = {};
     return true;
   });
@@ -175,7 +174,7 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   const bool changed = shard.changes_since_checkpoint() > 0;
   const bool much =
       shard.engine().log_bytes_of(shard.id()) + keyspace.parts().changed_page_bytes() >
-      options_.memory_limit / kCheckpointShare;
+      limit / kCheckpointShare;
   const bool futile = looked && wanted_.bytes > 0 &&
                       reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
   // A checkpoint covers only what is committed, and the rest may wait long for other members.

@@ -141,7 +141,7 @@ class MemoryLimit {
   void hold_up_replicas(uint64_t used, uint64_t freed);
   void look_soon();
   uint64_t cool_values(uint64_t used);
-  uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
+  uint64_t cool_values(Hosted& hosted, uint64_t used, bool* exhausted);
   uint64_t cool_outdated(uint64_t used);
   uint64_t evict_keys(uint64_t used);
   uint64_t evict_keys(Hosted& hosted, Eviction::Enough enough);

@@ -89,6 +89,16 @@ void ColdObjects::note_size(DbId db, const Object& object) {
   sorted_sets_.note_size(db, object.key(), object.memory(), parts.limit());
 }
 
+const Object* ColdObjects::sorted_set_near_limit() const {
+  const auto& [db, key] = sorted_sets_.near_limit();
+  const Object* object = keyspace_.find(db, keyspace_.key(key));
+  const PartStore& parts = keyspace_.parts();
+  const bool is_one = object != nullptr && object->encoding() == Encoding::kSkiplist;
+  return is_one && parts.cools() && LargeSortedSets::is_near(object->memory(), parts.limit())
+             ? object
+             : nullptr;
+}
+
 void ColdObjects::warm_now(DbId db, const KeyRef& key, ObjectPlace* place) {
   if (Object* warm = read_parts(**place)) return take_object(db, key, place, warm);
   if (!take_value(db, key, place, read(db, **place))) {

@@ -52,6 +52,7 @@ class ColdObjects {
   // Rounds that cool_some() has made through all keys.
   uint64_t rounds() const { return rounds_; }
   LargeSortedSets& sorted_sets() { return sorted_sets_; }
+  const Object* sorted_set_near_limit() const;  // null: none is known to be
 
  private:
   friend class Keyspace;  // keeps the count, and warms what it is about to change (K4)

@@ -9,8 +9,13 @@ import pytest
 from fixtures import ways
 from fixtures.backups import Following, holdfast, wait_until_backed_up
 from fixtures.cloud import cloud_disk
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.following import replication
 from fixtures.group import Group, check_same_data
-from fixtures.harness import Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.importing import StockRedis
+from fixtures.moves import moves, ordered
+from fixtures.partners import REDIS, VALKEY
 
 MB = 1 << 20
 NOISE = random.Random(1).randbytes(2 * MB)
@@ -126,6 +131,18 @@ def test_a_backup_of_cold_values_ends_although_the_log_goes_round(tmp_path):
         check_equal((c("DBSIZE"), c("GET", keys - 1)), (keys + 101, noise(keys - 1, 500)))
 
 
+def test_status_is_not_well_while_a_slow_start_loads():
+    with Server(f"resp.port={free_ports(1)[0]}") as server, cloud_disk() as slow:
+        with server.client() as c:
+            send(c, (("SET", i, noise(i, MB)) for i in range(100)), 10)
+        server.stop()
+        server.env = slow
+        server.start(wait=False)
+        wait_for("a good status", lambda: holdfast("status", "--port", server.port))
+        with server.client() as c:
+            check_equal(c("DBSIZE"), 100)
+
+
 def test_replicas_read_no_value_on_the_spot():
     with Group("memory.limit=16mb", "cluster.failure_timeout_ms=5000") as group:
         primary = group.primary()
@@ -189,7 +206,10 @@ def test_a_value_of_five_times_the_limit_is_written_scanned_and_restored(add, sc
                 for at in range(0, len(found), words):
                     unseen.remove(hash(tuple(found[at:at + words])))
             check_equal((len(unseen), info(c)["cold_values_waited_for"]), (0, "0"))
-            check("more of one value at once" in c.error("DUMP", "large"), "it was read whole")
+            fetched = info(c)["cold_values_fetched"]
+            for whole in "DUMP", "HGETALL" if add == "HSET" else "SMEMBERS":
+                check("more of one value at once" in c.error(whole, "large"), whole)
+            check_equal(info(c)["cold_values_fetched"], fetched, "reads for what was refused")
         check_peak(server, 16)
 
     with Server("memory.limit=16mb") as server:
@@ -203,6 +223,36 @@ def test_a_value_of_five_times_the_limit_is_written_scanned_and_restored(add, sc
     with Server("memory.limit=16mb") as restored:
         holdfast("restore", tmp_path / "backup", "--port", restored.port, timeout=300)
         check_all(restored)
+
+
+def test_a_hash_beyond_the_limit_moves_to_another_shard():
+    with Cluster("cluster.move_rate=0", "memory.limit=16mb", PATIENT, coordinators=1, storage=2,
+                 gateways=1, shards=2, replicas=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", 60) as c:
+            send(c, (("HSET", "foo", i, noise(i, 4000)) for i in range(8000)), 50)
+            ordered(cluster, "MOVE", 1, 12182)  # It is the slot of foo, which is shard 2's.
+            wait_for("the move to end", lambda: not moves(cluster), 120)
+            check_equal([c("HLEN", "foo"), c("HGET", "foo", 7999)], [8000, noise(7999, 4000)])
+        target = cluster.primary(1)
+        with cluster.client(target) as c:
+            check_equal((c("EXISTS", "foo"), info(c)["cold_values_waited_for"]), (1, "0"))
+        check_peak(cluster.servers[target], 16)
+
+
+@pytest.mark.parametrize("partner", [None, REDIS, VALKEY], ids=str)
+def test_a_follower_gets_a_hash_beyond_the_limit_whose_fields_expire(partner):
+    program = partner.program() if partner else "redis-server"
+    with Server("memory.limit=16mb") as server, server.client() as ours, \
+            StockRedis(program=program) as other, Client(other.port) as theirs:
+        send(ours, (("HSET", "large", i, noise(i, 4000)) for i in range(8000)), 50)
+        ours("HPEXPIREAT", "large", 4 * 10**12, "FIELDS", 1, 7)
+        theirs("REPLICAOF", "127.0.0.1", server.port)
+        wait_for("the copy", lambda: replication(theirs)["master_link_status"] == "up", 60)
+        check_equal([theirs("HLEN", "large"), theirs("HGET", "large", 7)], [8000, noise(7, 4000)])
+        if partner:
+            check_equal(theirs("HPEXPIRETIME", "large", "FIELDS", 2, 7, 8), [4 * 10**12, -1])
+        check_peak(server, 16)
 
 
 @pytest.mark.parametrize("start, wrapper", [

@@ -187,6 +187,10 @@ int run_status(const StatusCommand& command) {
       if (std::ranges::none_of(problems, tells)) problems.push_back(own);
     }
   }
+  // A node that is starting has not looked for problems yet, and others may be starting too.
+  if (problems.empty() && info_field(text, "loading") == "1") {
+    problems.push_back({"loading", "this server is still loading its data"});
+  }
   if (notes.empty()) notes = info_list(text, "note");
   if (releases.empty()) releases.push_back(release_in_info("server", text));
   if (command.json) {

@@ -266,7 +266,10 @@ ShardReader::Verdict MoveSource::add_key(DbId db, const Object& object) {
   if (kept == &object) {
     large_ = {db, std::string(object.key())};
   } else if (kept != nullptr && !object.is_collection()) {
-    large_ = {db, std::string(object.key()), 0, text_of(object), kept->ref()};
+    const Checkpoint& checkpoint = shard_.checkpoint();
+    large_ = {db,          std::string(object.key()),
+              0,           text_of(object),
+              kept->ref(), checkpoint.begun_count() - (checkpoint.running() ? 1 : 0)};
   } else {
     add_image(db, object);
   }
@@ -288,14 +291,19 @@ void MoveSource::gather_piece() {
   const DbId db = large.db;
   const KeyRef key = keyspace.key(large.key);
   const Object* object = keyspace.find(db, key);
-  if (object == nullptr || !object->cold() || object->ref() != std::exchange(large.ref, 0)) {
-    object = keyspace.find_value(db, key);
-  }
+  // After two checkpoints, the same place may have a newer value of the key.
+  const bool has_text = object != nullptr && object->cold() && object->ref() == large.ref &&
+                        shard_.checkpoint().begun_count() <= large.checkpoints + 1;
+  if (!has_text) object = keyspace.find_value(db, key);
   if (object != nullptr && is_large(*object) && !has_pieces(*object)) {
     return begin_pages(db, key, *object);
   }
   if (object != nullptr && has_pieces(*object)) {
-    large.place = read_piece(*object, large.place, chunk_bytes_,
+    constexpr uint64_t kNames = 512;  // Each may cost the target a page.
+    const uint64_t size = collection_type(object->type()).size(object->collection());
+    const uint64_t of_names =
+        is_hash_or_set(object->type()) ? object->memory() / size * kNames : UINT64_MAX;
+    large.place = read_piece(*object, large.place, std::min<uint64_t>(chunk_bytes_, of_names),
                              [&](EffectType type, std::string_view operands) {
                                add(Effect::edit(type, db, key, operands));
                              });

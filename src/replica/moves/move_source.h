@@ -116,9 +116,10 @@ class MoveSource {
     DbId db;
     std::string key;
     uint64_t place = 0;  // of the next piece
-    // A string that the reader has fetched, and its record.
+    // A string that the reader has fetched, its record, and the checkpoints that had ended by then.
     Bytes text = {};
     RecordRef ref = 0;
+    uint64_t checkpoints = 0;
   };
   std::optional<Large> large_;  // the key before next_, while it is still being sent
   struct Paging {               // its pages, as of one entry

@@ -59,8 +59,17 @@ void MoveTarget::receive(const Pulled& chunk) {
   chunks_.push_back(chunk);
 }
 
-bool MoveTarget::may_apply() const {
-  return !shard_.wants_pause() && !shard_.indexes_behind && !shard_.engine().out_of_space();
+// The names of a large hash or set come in the source's order, so each changes another page here.
+bool MoveTarget::may_apply(const Pulled& chunk) {
+  if (shard_.wants_pause() || shard_.indexes_behind || shard_.engine().out_of_space()) return false;
+  const PartStore& parts = shard_.keyspace().parts();
+  if (!parts.has_room(4 * parts.changed_page_bytes())) {
+    shard_.checkpoint().start();
+    return false;
+  }
+  const bool may_be_cold = shard_.keyspace().cold().count() + parts.cold_count() > 0;
+  if (may_be_cold && !awaited_.waits()) awaited_.add(*chunk.effects.together());
+  return !awaited_.waits();
 }
 
 bool MoveTarget::work(bool source_delayed) {
@@ -77,10 +86,11 @@ bool MoveTarget::work(bool source_delayed) {
     ask();
   }
   share_.begin();
-  while (!chunks_.empty() && may_apply()) {
+  while (!chunks_.empty() && may_apply(chunks_.front())) {
     const Pulled chunk = std::move(chunks_.front());
     chunks_.pop_front();
     if (!apply(chunk)) return false;
+    awaited_.release();
     if (!share_.over()) continue;
     if (!chunks_.empty()) reactor_.post([] {});  // goes on in the next turn
     break;
@@ -116,6 +126,7 @@ bool MoveTarget::apply(const Pulled& chunk) {
   keys_left_ = chunk.left;
   const bool same = effects.empty() && !chunk.given && part.at == chunk.at;
   if (!same) {
+    const PartStore::OtherLimit no_limit(keyspace.parts(), 0);  // A chunk cannot be refused.
     shard_.begin_move(reactor_.clock().wall_ms());
     for (const Effect& effect : effects) {
       if (effect.type == EffectType::kRemember && mutant(Mutant::kForgetOutcomes)) continue;

@@ -47,7 +47,7 @@ class MoveTarget {
 
   void ask();
   bool apply(const Pulled& chunk);
-  bool may_apply() const;
+  bool may_apply(const Pulled& chunk);
 
   Reactor& reactor_;
   Shard& shard_;
@@ -63,6 +63,7 @@ class MoveTarget {
   std::deque<Pulled> chunks_;                     // to be applied
   std::deque<std::pair<Seq, uint64_t>> applied_;  // entries, and how many chunks they complete
   uint64_t keys_left_ = 0;
+  ColdValues::Awaited awaited_{shard_.cold_values(), [] {}};  // The turn's end calls work().
 };
 
 }  // namespace holdfast

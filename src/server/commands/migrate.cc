@@ -8,6 +8,7 @@
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/request/needs.h"
 #include "server/server.h"
 #include "server/session.h"
 #include "server/sync/migration.h"
@@ -126,7 +127,8 @@ constexpr CommandSpec kMigrateCommands[] = {
              "Transfers keys to another server.",
              "host port key destination-db timeout [COPY] [REPLACE] "
              "[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
-             {}, kOptionArguments),
+             {}, kOptionArguments)
+        .needing(needs_whole_tables),
 };
 
 }  // namespace

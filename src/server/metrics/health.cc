@@ -143,25 +143,29 @@ class Finder {
     }
   }
 
-  void look_at_sorted_sets(Keyspace& keyspace) {
-    const LargeSortedSets& sets = keyspace.cold().sorted_sets();
-    const auto& [db, key] = sets.near_limit();
-    const Object* near = keyspace.find(db, keyspace.key(key));
-    if (near != nullptr && near->encoding() == Encoding::kSkiplist && keyspace.parts().cools() &&
-        LargeSortedSets::is_near(near->memory(), server_.memory().bytes())) {
-      add("sorted-set", "a sorted set takes most of memory.limit: " + human_bytes(near->memory()) +
-                            " (key " + quoted(key, kShownKeyBytes) +
-                            "). If it outgrows the limit, all writes get OOM");
+  void look_at_sorted_sets() {
+    const Object* near = nullptr;
+    const std::string* often = nullptr;
+    for (Shard* shard : server_.shards().all()) {
+      if (near == nullptr) near = shard->keyspace().cold().sorted_set_near_limit();
+      if (often == nullptr) often = shard->keyspace().cold().sorted_sets().read_often(now_ns_);
     }
-    if (const std::string* often = sets.read_often(now_ns_)) {
-      add("sorted-set", "a large sorted set is read from disk again and again (key " +
-                            quoted(*often, kShownKeyBytes) +
-                            "), because it does not fit into memory beside the other data in use");
+    if (near != nullptr) {
+      add("sorted-set-size",
+          "a sorted set takes most of memory.limit: " + human_bytes(near->memory()) + " (key " +
+              quoted(near->key(), kShownKeyBytes) +
+              "). If it outgrows the limit, all writes get OOM");
+    }
+    if (often != nullptr) {
+      add("sorted-set-reads",
+          "a large sorted set is read from disk again and again (key " +
+              quoted(*often, kShownKeyBytes) +
+              "), because it does not fit into memory beside the other data in use");
     }
   }
 
   void look_at_memory() {
-    for (Shard* shard : server_.shards().all()) look_at_sorted_sets(shard->keyspace());
+    look_at_sorted_sets();
     const auto clients = largest_clients(
         {&server_.front().clients(), server_.hooks().gateway_clients}, server_.memory().bytes(),
         server_.hooks().used_bytes(), server_.admission().is_awaited(BlockReason::kReaders));

@@ -62,7 +62,10 @@ constexpr Remedy kRemedies[] = {
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},
-    {"sorted-set", "sorted set",
+    {"loading", "is still loading its data", "Wait. INFO persistence shows how far it has come."},
+    {"sorted-set-size", "takes most of memory.limit",
+     "Raise memory.limit with CONFIG SET, or trim the sorted set, or spread it over several keys."},
+    {"sorted-set-reads", "is read from disk again and again",
      "Raise memory.limit with CONFIG SET, or trim the sorted set, or spread it over several keys."},
     {"client-memory", "requests and unread replies take",
      "Make those clients read sooner or ask for less, or close them with CLIENT KILL ADDR. If the "

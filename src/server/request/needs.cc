@@ -111,7 +111,12 @@ void Needs::add_found(Found found) {
 void Needs::add_members(Found found, std::span<const std::string_view> names) {
   const PartStore& parts = found.shard->keyspace().parts();
   found.pages = parts.pages_to_read(paged_table(found.object)->pages_of(names));
-  add_found(std::move(found));
+  uint64_t bytes = 0;
+  for (const Part* page : found.pages) bytes += page->size;
+  // A source that is refused would have to send a whole copy.
+  const bool fits = parts.has_room(bytes) || caller == Caller::kSource;
+  is_too_large |= !fits;
+  if (fits) add_found(std::move(found));
 }
 
 void Needs::members(size_t argument, size_t first, size_t step) {
@@ -136,6 +141,7 @@ void Needs::tables(Probe probe) {
     if (table == nullptr) continue;
     if (probe == Probe::kNone || &input == &inputs.front() ||
         elements_of(inputs.front()) >= table->pages().count()) {
+      is_too_large |= !input.shard->keyspace().parts().has_room(table->pages().bytes());
       add_value(input, Pages::kAll);
     } else {
       const std::vector<std::string> names = members_in_memory(inputs.front().object);

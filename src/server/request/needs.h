@@ -88,6 +88,7 @@ class Needs {
   std::vector<Search> searches;
   // Asks for blocks of a volume. It returns true if all are here, and else calls back later.
   std::function<bool(const std::function<void()>&)> blocks;
+  bool is_too_large = false;   // The pages of a hash or set are left out, because they do not fit.
   bool awaits_copies = false;  // The copies of the shard have to end first.
 
  private:

@@ -9,6 +9,7 @@
 #include "replica/shard.h"
 #include "server/sync/effect_commands.h"
 #include "server/sync/follower_modules.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_file.h"
 #include "store/types/stream/stream.h"
@@ -193,6 +194,13 @@ bool RdbExport::put_later(Shard& shard, const Object& object) {
   if (value == nullptr) return false;
   large_ = Large{std::move(value), head_of(object, producers_of(object)), std::string(object.key()),
                  brakes_[&shard]};
+  if (const PagedTable* table = dialect_ == RdbDialect::kRedis70 ? paged_table(&object) : nullptr) {
+    std::vector<FieldExpiry> expiries;
+    table->visit_due(INT64_MAX, UINT32_MAX, [&expiries](const PageEntry& entry) {
+      expiries.push_back({entry.expire_at_ms(), std::string(entry.field())});
+    });
+    if (!expiries.empty()) put_expiries(object.key(), expiries);
+  }
   return true;
 }
 
@@ -225,9 +233,13 @@ std::string RdbExport::expiring_hash(std::string_view key, std::string value) {
   if (dialect_ == RdbDialect::kValkey9) return for_valkey_9(value);
   std::vector<FieldExpiry> expiries;
   value = for_redis_7_0(value, &expiries);
+  put_expiries(key, expiries);
+  return value;
+}
+
+void RdbExport::put_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries) {
   append_select(db_, &expiring_db_, &expiries_);
   EffectCommands::append_expiries(key, expiries, &expiries_);
-  return value;
 }
 
 }  // namespace holdfast

@@ -87,6 +87,7 @@ class RdbExport {
   void put_key(const Object& object);
   bool put_later(Shard& shard, const Object& object);
   bool put_some_large();
+  void put_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries);
   std::string expiring_hash(std::string_view key, std::string value);
   void look_for_changes();
 

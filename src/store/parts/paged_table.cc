@@ -240,6 +240,14 @@ uint64_t PagedTable::scan(uint32_t from, uint64_t count, const Visit& visit) {
   return next % kPositions;
 }
 
+void PagedTable::load_all() {
+  pages_->expect_room(pages_->bytes());
+  std::vector<Part*> pages;
+  pages.reserve(listed_.size());
+  for (const Listed& each : listed_) pages.push_back(each.page);
+  pages_->load(pages);
+}
+
 // Each page is as likely as its share of the entries.
 Part* PagedTable::pick_page(Random& random) {
   const auto below = [&random](uint64_t end) { return random.below(end); };
@@ -257,11 +265,8 @@ Part* PagedTable::pick_page(Random& random) {
 // A request that starts over would pick other pages, and never find them in memory. So the picks
 // are kept, and go to whoever draws once their pages have come.
 void PagedTable::expect_draws(uint64_t count, Random& random) {
+  if (count > listed_.size() + 1) return load_all();
   std::vector<Part*> pages;
-  if (count > listed_.size() + 1) {
-    for (const Listed& each : listed_) pages.push_back(each.page);
-    return pages_->load(pages);
-  }
   uint64_t ready = 0;
   std::erase_if(picked_, [&](uint32_t position) {
     const Part* page = listed_page(position);

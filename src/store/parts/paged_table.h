@@ -74,6 +74,8 @@ class PagedTable {
   std::optional<PageEntry> find(std::string_view name);
   // Visits about `count` entries from that position on. Returns the next position; 0 at the end.
   uint64_t scan(uint32_t from, uint64_t count, const Visit& visit);
+  // Reads all pages together. Throws ValueTooLarge if they do not fit.
+  void load_all();
   // Reads the pages for so many draws together.
   void expect_draws(uint64_t count, Random& random);
   // Each entry is equally likely. REQUIRES: size() > 0.

@@ -48,7 +48,7 @@ PartStore::~PartStore() {
 }
 
 void PartStore::set_memory(uint64_t limit, uint64_t share, bool cools) {
-  limit_ = limit;
+  memory_limit_ = limit_ = limit;
   share_ = share;
   cools_ = cools && limit > 0;
   most_wanted_ = std::min(share / 8, 8 * kAheadBytes);
@@ -345,9 +345,7 @@ std::vector<Part*> PartStore::pages_to_read_whole(const Parts& pages) const {
 
 std::vector<Part*> PartStore::pages_to_read(std::vector<Part*> pages) const {
   std::erase_if(pages, [this](const Part* page) { return !readable(*page); });
-  uint64_t bytes = 0;
-  for (const Part* page : pages) bytes += page->size;
-  if (!has_room(bytes) || std::ranges::count(pages, nullptr, &Part::data) == 0) pages.clear();
+  if (std::ranges::count(pages, nullptr, &Part::data) == 0) pages.clear();
   return pages;
 }
 

@@ -76,21 +76,20 @@ class PartStore {
   }
   // What stays has grown far beyond that.
   bool is_overfull() const { return cools_ && staying() > share_ / 3; }
-  uint64_t limit() const { return limit_; }
+  uint64_t limit() const { return memory_limit_; }
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
   // While one of these lives, pages that would take half of memory.limit are not loaded:
   // Parts::load() throws ValueTooLarge instead.
   class LoadLimit {
    public:
-    explicit LoadLimit(PartStore& store) : store_(store), outer_(std::exchange(store.loaded_, 0)) {}
-    ~LoadLimit() { store_.loaded_ = outer_; }
+    explicit LoadLimit(PartStore& store) : store_(store) { store.loaded_ = 0; }
+    ~LoadLimit() { store_.loaded_.reset(); }
     LoadLimit(const LoadLimit&) = delete;
     LoadLimit& operator=(const LoadLimit&) = delete;
 
    private:
     PartStore& store_;
-    const std::optional<uint64_t> outer_;
   };
   // While one of these lives, `limit` takes the place of memory.limit; 0 refuses nothing.
   class OtherLimit {
@@ -161,7 +160,7 @@ class PartStore {
   bool is_pinned(RecordRef ref) const { return !pinned_.empty() && pinned_.contains(ref); }
   // All pages that have a readable record, unless none is cold or they would not fit into memory.
   std::vector<Part*> pages_to_read_whole(const Parts& pages) const;
-  // Does the same for some pages of a value.
+  // Those of the pages that have a readable record, unless none is cold.
   std::vector<Part*> pages_to_read(std::vector<Part*> pages) const;
   // The page and up to `most` cold ones on each side of it, as far as they can stay in memory.
   std::vector<Part*> cold_pages_around(const Part& page, size_t most) const;
@@ -207,7 +206,8 @@ class PartStore {
 
   const CollectionLimits& limits_;
   Device device_;
-  uint64_t limit_ = 0, share_ = 0;
+  uint64_t memory_limit_ = 0, share_ = 0;
+  uint64_t limit_ = 0;  // for has_room(): memory.limit, or an OtherLimit
   bool cools_ = false;
   uint64_t most_wanted_ = 0;        // bytes of wanted pages that stay, however short memory is
   std::optional<uint64_t> loaded_;  // bytes, under a LoadLimit

@@ -25,7 +25,7 @@ namespace {
 // A list or stream has a node in the file for each page, and a hash or set has the page's entries.
 class PagesDump final : public RdbLargeDump {
  public:
-  explicit PagesDump(const Object& object)
+  PagesDump(const Object& object, RdbDialect dialect)
       : type_(object.type()), reader_(Hold(pages_to_hold(object)), {}) {
     const Collection value = object.collection();
     if (type_ == ObjectType::kList) {
@@ -34,8 +34,11 @@ class PagesDump final : public RdbLargeDump {
       head_ = stream_head(reader_.hold().count(), true);
       tail_ = stream_state(Stream::of(object), true);
     } else if (type_ == ObjectType::kHash) {
-      first_ms_ = hash_next_expiry_ms(value);
+      const int64_t first_ms = hash_next_expiry_ms(value);
+      if (dialect == RdbDialect::kRedis74) first_ms_ = first_ms;
       encode_hash_head(first_ms_, hash_size(value), &head_);
+      is_valkeys_ = dialect == RdbDialect::kValkey9 && first_ms != kNoFieldExpires;
+      if (is_valkeys_) head_[0] = kRdbHashValkey;
     } else {
       encode_set_of({}, set_size(value), &head_);
     }
@@ -67,6 +70,7 @@ class PagesDump final : public RdbLargeDump {
       } else {
         encode_field(first_ms_, entry.field(), entry.value(), entry.expire_at_ms(), out);
       }
+      if (is_valkeys_) put_fixed(*out, entry.expire_at_ms() == 0 ? -1 : entry.expire_at_ms());
     }
   }
 
@@ -75,6 +79,7 @@ class PagesDump final : public RdbLargeDump {
   std::string head_;  // until it is written
   std::string tail_;
   int64_t first_ms_ = kNoFieldExpires;
+  bool is_valkeys_ = false;
 };
 
 class TableDump final : public RdbLargeDump {
@@ -214,16 +219,14 @@ std::unique_ptr<RdbLargeDump> RdbLargeDump::of(const Object& object, Keyspace& k
     const PartStore::StoredHead* head = keyspace.parts().head(object.ref());
     return head == nullptr ? nullptr : std::make_unique<ColdDump>(object.type(), *head, keyspace);
   }
-  if (dialect != RdbDialect::kRedis74 && object.type() == ObjectType::kHash &&
-      hash_next_expiry_ms(object.collection()) != kNoFieldExpires) {
-    return nullptr;  // It has to be translated.
-  }
-  if (pages_of(object, limits) != nullptr) return std::make_unique<PagesDump>(object);
+  if (pages_of(object, limits) != nullptr) return std::make_unique<PagesDump>(object, dialect);
   if (object.memory() < limits.large_bytes) return nullptr;
   if (object.encoding() == Encoding::kLarge) {
     return std::make_unique<StringDump>(object.large()->value, limits.part_bytes);
   }
-  if (!has_pieces(object)) return nullptr;
+  const bool translated = dialect != RdbDialect::kRedis74 && object.type() == ObjectType::kHash &&
+                          hash_next_expiry_ms(object.collection()) != kNoFieldExpires;
+  if (translated || !has_pieces(object)) return nullptr;
   return std::make_unique<TableDump>(object, limits.part_bytes);
 }
 

@@ -23,6 +23,7 @@ class RdbLargeDump {
   };
 
   // Null: the value has to be taken in one step, by dump_value(). The keyspace outlives the result.
+  // For Redis 7.0, a hash in pages lacks the expiries of its fields.
   static std::unique_ptr<RdbLargeDump> of(const Object& object, Keyspace& keyspace,
                                           RdbDialect dialect);
   virtual ~RdbLargeDump() = default;

@@ -169,4 +169,13 @@ TEST_CASE("paged table: the records of a page and of a head have these bytes") {
   CHECK(image == "\4\4\7\0\0\0\0\0\0\0\0\2\1\x09\1seedseed"s);
 }
 
+TEST_CASE("paged table: names have these positions, which stored pages rely on") {
+  Twins twins(ObjectType::kSet, 2);
+  twins.table().cut_some(UINT64_MAX);
+  const Hold hold(twins.table().pages());
+  const TablePage page(*hold.first(), hold.first()->bytes());
+  CHECK(page.position(0) == 0x3d4bf634);
+  CHECK(page.position(1) == 0x7721890e);
+}
+
 }  // namespace holdfast::paged_table_test

@@ -56,6 +56,7 @@ void put_copy(CommandContext& c, const Object& source, DbId db, const KeyRef& ke
   std::string encoded;
   if (source.is_collection()) {
     expect_room_for(source);
+    if (PagedTable* paged = paged_table(&source)) paged->load_all();
     collection_type(source.type()).encode(source.collection(), &encoded);
   }
   c.put_value(db, key, source.type(), source.is_collection() ? encoded : source.string(scratch),

@@ -81,7 +81,7 @@ void sample(const Collection& collection, const Large* large, uint64_t size, uin
     return;
   }
   // Knuth 3.4.2, algorithm S. O(size).
-  if (paged != nullptr) paged->expect_draws(size, random);
+  if (paged != nullptr) paged->load_all();
   Cursor cursor(collection);
   for (uint64_t left = size; count > 0 && cursor.next(); --left) {
     if (random.below(left) >= count) continue;

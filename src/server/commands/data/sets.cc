@@ -22,6 +22,7 @@ bool has(const Lookup& set, std::string_view member) {
 }
 
 void reply_set(CommandContext& c, const Collection& set) {
+  if (PagedTable* paged = paged_table(set)) paged->load_all();
   c.reply.set(set_size(set));
   for (SetCursor cursor(set); cursor.next();) c.reply.bulk(cursor.member());
 }
