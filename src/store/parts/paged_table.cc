@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "store/collection.h"
 #include "store/types/hash_table.h"
 #include "store/types/set_table.h"
 
@@ -18,6 +17,10 @@ template <typename Visit>
 auto with_table(ObjectType type, const Collection& table, const Visit& visit) {
   return type == ObjectType::kHash ? visit(*static_cast<HashTable*>(table.data))
                                    : visit(*static_cast<SetTable*>(table.data));
+}
+
+void destroy_table(ObjectType type, Collection table) {
+  if (table.data != nullptr) with_table(type, table, [](auto& whole) { delete &whole; });
 }
 
 PageEntry as_page_entry(const HashEntry& entry) { return {entry.field(), entry.value(), 0}; }
@@ -71,7 +74,7 @@ PagedTable::PagedTable(ObjectType type, Parts& pages, const CollectionLimits& li
     : type_(type), page_bytes_(table_page_bytes(limits)), pages_(pages.shared_from_this()) {}
 
 PagedTable::~PagedTable() {
-  if (table_.data != nullptr) destroy_collection(type_, table_);
+  destroy_table(type_, table_);
   Parts::let_go(std::move(pages_));
 }
 
@@ -90,7 +93,9 @@ void PagedTable::count_page(Part& page) {
 }
 
 size_t PagedTable::memory() const {
-  const size_t uncut = table_.data == nullptr ? 0 : collection_type(type_).memory(table_);
+  const size_t uncut = table_.data == nullptr
+                           ? 0
+                           : with_table(type_, table_, [](auto& rest) { return rest.memory(); });
   return sizeof(PagedTable) + uncut + pages_->bytes() + pages_->count() * sizeof(Part);
 }
 
@@ -101,7 +106,12 @@ bool PagedTable::is_in_memory() const {
 
 bool PagedTable::destroy_some(Collection& value, uint64_t* budget) {
   PagedTable* table = paged_table(value);
-  if (!collection_type(table->type_).destroy_some(table->table_, budget)) return false;
+  const auto drains = [budget](auto& rest) {
+    *budget -= rest.drain(static_cast<uint32_t>(std::min<uint64_t>(*budget, UINT32_MAX)));
+    return rest.size() == 0;
+  };
+  if (table->table_.data != nullptr && !with_table(table->type_, table->table_, drains))
+    return false;
   delete table;
   value.data = nullptr;
   return true;
@@ -180,7 +190,7 @@ uint64_t PagedTable::cut(uint32_t position) {
     for (const auto& [at, entry] : found) table.erase(entry.field());
     return table.size() == 0;
   });
-  if (is_last) destroy_collection(type_, std::exchange(table_, {}));
+  if (is_last) destroy_table(type_, std::exchange(table_, {}));
   const TablePage entries = made.page();
   replace(index_behind(position), 0, entries, range);
   return entries.bytes_of(0, entries.count());
@@ -251,7 +261,8 @@ void PagedTable::load_all() {
 // Each page is as likely as its share of the entries.
 Part* PagedTable::pick_page(Random& random) {
   const auto below = [&random](uint64_t end) { return random.below(end); };
-  if (table_.data != nullptr && below(size_) < collection_type(type_).size(table_)) {
+  const auto size_of = [](auto& rest) { return rest.size(); };
+  if (table_.data != nullptr && below(size_) < with_table(type_, table_, size_of)) {
     return page_at(with_table(type_, table_, [&](auto& table) {
       return position_of(as_page_entry(*table.table().random_entry(below)).field());
     }));
