@@ -205,6 +205,8 @@ struct Command {
   const bool reads_length;
   // The command may go through all pages of a list or stream.
   const bool walks_pages;
+  // The command can make a value stay in memory, so it waits for room although it has no kDenyOom.
+  const bool keeps_values;
   const bool audited;  // each call goes to the log (audit.h)
   std::vector<std::unique_ptr<Command>> subcommands;
 

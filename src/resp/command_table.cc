@@ -142,6 +142,7 @@ Command::Command(const CommandSpec& s, const Command* container)
                                [&s](const KeySpec& key) { return needs_value(s, key); })),
       reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),
       walks_pages(may_walk_pages(s)),
+      keeps_values(is_one_of(s.name, {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex"})),
       audited(std::ranges::count(kAudited, full_name) > 0) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));

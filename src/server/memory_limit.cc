@@ -302,6 +302,7 @@ void MemoryLimit::share_among_shards() {
     const uint64_t share = limit / hosted_.size();
     shard.keyspace().parts().set_memory(limit, share,
                                         options_.memory_policy == EvictionPolicy::kNone);
+    shard.keyspace().parts().set_stuck(over_ && !frees_);
     if (limit == 0 || shard.replica() == nullptr) continue;
     shard.replica()->shrink_log(log_share(limit, hosted_.size()));
     if (shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;

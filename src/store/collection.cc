@@ -47,7 +47,7 @@ uint64_t compact_collection(ObjectType type, Collection* value, uint64_t place) 
       return type == ObjectType::kHash ? static_cast<HashTable*>(data)->compact(index)
                                        : static_cast<SetTable*>(data)->compact(index);
     case Encoding::kPaged:
-      return paged_table(*value)->pages().compact(place == 0) ? 1 : 0;
+      return paged_table(*value)->compact(place);
     case Encoding::kSkiplist:
       return static_cast<ZsetIndex*>(data)->compact(place);
     case Encoding::kQuicklist:

@@ -190,6 +190,33 @@ def test_a_field_of_a_cold_hash_costs_a_page():
         check_peak(server, 32)
 
 
+def test_hashes_with_a_field_that_expires_leave_memory():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        for number in range(200):
+            c("HSETEX", f"hash:{number}", "PX", 10**9, "FIELDS", 1, "token", "t")
+            fill_hash(c, number, 500)
+        check_peak(server, 32)
+        c("HPEXPIRE", "hash:0", 1, "FIELDS", 1, "token")
+        wait_for("the field to expire", lambda: c("HLEN", "hash:0") == 500)
+        check(c("HPTTL", "hash:1", "FIELDS", 1, "token")[0] > 0, "the expiry is kept")
+
+
+def test_hexpire_does_not_fill_memory_with_cold_hashes():
+    with Server("memory.limit=16mb") as server, server.client() as c:
+        send(c, (("HSET", i, "f", noise(i, 20_000)) for i in range(5000)), 20)
+        replies = [c.pipeline([("HEXPIRE", i, 1000, "FIELDS", 1, "f")])[0] for i in range(5000)]
+        check_equal(replies[0], [1])
+        check(str(replies[-1]).startswith("OOM"), f"the last reply is {replies[-1]}")
+        check_peak(server, 16)
+        check_equal(c("HEXPIRE", 0, 2000, "FIELDS", 1, "f"), [1], "a field that expires already")
+
+
+def test_cutting_a_hash_that_outgrows_memory_keeps_the_bound():
+    with Server("memory.limit=128mb") as server, server.client() as c:
+        send(c, (("HSET", "large", i, noise(i, 1000)) for i in range(150_000)))
+        check_peak(server, 128)
+
+
 @pytest.mark.parametrize("add, scan", [("HSET", "HSCAN"), ("SADD", "SSCAN")])
 def test_a_value_of_five_times_the_limit_is_written_scanned_and_restored(add, scan, tmp_path):
     count = 5 * 16 * MB // 4000

@@ -176,10 +176,10 @@ Result<std::string> DataStore::read(ShardId shard, const RecordKey& key) {
   return open_record(*place, shard, key, blocks.span());
 }
 
-// The pages of a queue are asked for many at a time, and mostly lie side by side. A read costs the
+// The pages of a value are asked for many at a time, and mostly lie side by side. A read costs the
 // thread and the device much the same whatever its length, so neighbours share one.
 void DataStore::fetch(ShardId shard, const RecordKey& key, Engine::RecordRead done) {
-  constexpr uint64_t kLong = 16 << 10;
+  constexpr uint64_t kLong = 4 << 10;
   const auto place = place_of(key);
   HF_ASSERT(place);
   Fetch fetch{*place, shard, key.db, std::string(key.key), std::move(done)};

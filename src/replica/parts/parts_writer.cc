@@ -1,6 +1,7 @@
 // See parts_writer.h.
 #include "replica/parts/parts_writer.h"
 
+#include <algorithm>
 #include <memory>
 #include <ranges>
 #include <utility>
@@ -51,7 +52,7 @@ bool PartsWriter::wants_cut(const Object& object) const {
   if (object.type() == ObjectType::kHash && !keyspace_.catalog().indexes().empty()) {
     return memory >= store.limit() / 4;
   }
-  return memory >= large_bytes ||
+  return memory >= std::max(large_bytes, store.limit() / 8) ||
          (memory >= large_bytes / kShareOfLarge && store.has_room_for_labels());
 }
 
@@ -84,7 +85,10 @@ void PartsWriter::prepare_pages(DbId db, Object& object) {
 bool PartsWriter::prepare(DbId db, Object& object) {
   const CollectionLimits& limits = keyspace_.limits();
   // Pages free no memory before all are written, so a table is cut before it has filled memory.
-  if (wants_cut(object) && object.memory() >= keyspace_.parts().limit() / 4 * 3) cut(object);
+  const PartStore& store = keyspace_.parts();
+  if (wants_cut(object) && object.memory() >= store.limit() / 4 * (store.is_stuck() ? 1 : 3)) {
+    cut(object);
+  }
   if (engine_.info().parts) prepare_pages(db, object);
   if (PagedTable* table = paged_table(&object)) return table->cut_some(limits.large_bytes / 4 + 1);
   std::unique_ptr<ChangeLog>* changes = changes_of(object);

@@ -65,6 +65,8 @@ void lend(CommandContext& c, const LockedKey& locked, std::string* effects) {
   }
   const Object& object = *c.keyspace().find_value(locked.db, key);
   if (effects->size() + bytes_of_value(object) > Drafts::kMaxBytes) throw std::length_error("lend");
+  if (const PagedTable* table = paged_table(&object))
+    table->pages().expect_room(table->pages().bytes());
   std::string scratch;
   append_effect(copying_effect(locked.db, key, object, &scratch), effects);
 }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "replica/transactions/drafts.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -28,6 +29,7 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
   constexpr int64_t kLookMs = 1000;  // Nobody calls back if the shard goes.
   if (awaits_reads()) return wake_after(kLookMs);
   for (const Met& met : met_) needs.add_kept(*met.command, met.words, met.db);
+  for (const auto& [db, key] : wholes_) needs.add_copy(db, key);
   for (const Needs::Search& needed : needs.searches) {
     if (search(needed) == State::kWaits) return State::kWaits;
   }
@@ -171,10 +173,28 @@ bool Preparation::meet(const Command& command, const Needs& needs) {
   met_bytes_ += needs.cold_bytes;
   if (!may_start_over() && met_bytes_ > limit() / 2) return false;
   const uint64_t reads = std::max<uint64_t>(needs.cold.size(), 1) + needs.cold_bytes / kBytesOfRead;
-  const bool starts_over = reads > reads_left_;
+  const bool starts_over = widen(needs) || reads > reads_left_;
   reads_left_ -= starts_over ? 0 : reads;
   if (starts_over) start_over();
   return starts_over;
+}
+
+// A script that keeps missing pages of one hash or set gets all of them, if those are not too many.
+// Returns whether this command has made it so.
+bool Preparation::widen(const Needs& needs) {
+  constexpr uint64_t kFewMisses = 4, kPagesPerMiss = 64;
+  bool widens = false;
+  for (const Needs::Found& found : needs.cold) {
+    const PagedTable* table = paged_table(found.object);
+    if (table == nullptr || met_bytes_ + table->pages().bytes() > limit() / 2) continue;
+    const std::pair key(needs.db, std::string(found.key.bytes));
+    const uint64_t misses = ++misses_[key];
+    if (misses < std::max(kFewMisses, table->pages().count() / kPagesPerMiss)) continue;
+    if (!wholes_.insert(key).second) continue;
+    met_bytes_ += table->pages().bytes();
+    widens = true;
+  }
+  return widens;
 }
 
 void Preparation::meet(ValuesAreCold values) {

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <set>
 #include <span>
@@ -85,6 +86,7 @@ class Preparation final : public BranchPreparation {
     auto operator<=>(const Met&) const = default;  // NOLINT(modernize-use-nullptr)
   };
 
+  bool widen(const Needs& needs);
   void start_over();
   uint64_t limit() const { return memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX; }
   bool has_turn(uint64_t bytes);
@@ -107,7 +109,9 @@ class Preparation final : public BranchPreparation {
   uint64_t reads_per_run_ = 0, reads_left_ = 0;  // that a script may make on the spot
   std::set<Met> met_;
   uint64_t met_bytes_ = 0;
-  ValuesAreCold met_values_;  // until they are asked for
+  std::map<std::pair<int, std::string>, uint64_t> misses_;  // by the keys of hashes and sets
+  std::set<std::pair<int, std::string>> wholes_;            // those that are read whole
+  ValuesAreCold met_values_;                                // until they are asked for
   std::vector<std::unique_ptr<ListSearch>> searches_;
   Lifetime lifetime_;
 };

@@ -2,6 +2,7 @@
 #include "store/parts/paged_table.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/assert.h"
 #include "store/types/hash_table.h"
@@ -23,7 +24,9 @@ void destroy_table(ObjectType type, Collection table) {
   if (table.data != nullptr) with_table(type, table, [](auto& whole) { delete &whole; });
 }
 
-PageEntry as_page_entry(const HashEntry& entry) { return {entry.field(), entry.value(), 0}; }
+PageEntry as_page_entry(const HashEntry& entry) {
+  return {entry.field(), entry.value(), entry.expire_at_ms()};
+}
 PageEntry as_page_entry(const SetEntry& entry) { return {entry.member(), {}, 0}; }
 
 bool adds_name(EffectType type) {
@@ -50,8 +53,6 @@ void make_distinct(std::vector<Part*>* pages) {
 
 bool PagedTable::can_take(ObjectType type, const Collection& value) {
   if (value.encoding != Encoding::kHashtable) return false;
-  if (type == ObjectType::kHash && static_cast<HashTable*>(value.data)->expiring() > 0)
-    return false;
   return with_table(type, value,
                     [](auto& table) { return table.size() > 1 && !table.has_images(); });
 }
@@ -68,6 +69,7 @@ PagedTable::PagedTable(ObjectType type, Collection table, const CollectionLimits
     size_ = whole.size();
     width_ = kPositions / std::clamp<uint64_t>(whole.memory() * 4 / 3 / page_bytes_, 1, size_);
   });
+  if (const HashTable* hash = uncut_hash()) place_in_keyspace = hash->place_in_keyspace;
 }
 
 PagedTable::PagedTable(ObjectType type, Parts& pages, const CollectionLimits& limits)
@@ -102,6 +104,13 @@ size_t PagedTable::memory() const {
 bool PagedTable::is_in_memory() const {
   return std::ranges::all_of(listed_,
                              [](const Listed& each) { return each.page->data != nullptr; });
+}
+
+// A cut takes entries from all slabs of the table alike, so these empty only if the rest is moved.
+uint64_t PagedTable::compact(uint64_t place) {
+  if (table_.data == nullptr) return pages_->compact(place == 0) ? 1 : 0;
+  return with_table(type_, table_,
+                    [place](auto& rest) { return rest.compact(static_cast<uint32_t>(place)); });
 }
 
 bool PagedTable::destroy_some(Collection& value, uint64_t* budget) {
@@ -302,7 +311,23 @@ PageEntry PagedTable::draw(Random& random) {
   }
 }
 
+const HashTable* PagedTable::uncut_hash() const {
+  return type_ == ObjectType::kHash ? static_cast<const HashTable*>(table_.data) : nullptr;
+}
+
+int64_t PagedTable::next_expiry_ms() const {
+  const HashTable* rest = uncut_hash();
+  return std::min(due_.empty() ? INT64_MAX : due_.begin()->first,
+                  rest == nullptr ? INT64_MAX : rest->next_expiry_ms());
+}
+
 void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const {
+  if (const HashTable* rest = uncut_hash()) {
+    rest->visit_due(now_ms, limit, [&](const HashEntry* entry) {
+      --limit;
+      visit(as_page_entry(*entry));
+    });
+  }
   for (const auto& [due_ms, page] : due_) {
     if (due_ms > now_ms) return;
     HF_ASSERT(page->data != nullptr);  // P3
@@ -330,36 +355,66 @@ std::optional<PageEntry> PagedTable::Cursor::next() {
 
 // --- changing ---
 
+// Each page is made anew only once. Of the operands with one name, the last decides.
 void PagedTable::apply(EffectType type, Reader& operands) {
+  std::vector<Operand> all;
   while (operands.ok() && !operands.at_end()) {
-    const PageEntry operand = take_operand(type, operands);
-    if (operands.ok()) edit(type, operand);
+    const PageEntry entry = take_operand(type, operands);
+    if (operands.ok()) all.push_back({position_of(entry.field()), entry});
   }
+  const auto name_of = [](const Operand& each) {
+    return std::pair(each.position, each.entry.field());
+  };
+  std::ranges::reverse(all);
+  std::ranges::stable_sort(all, {}, name_of);
+  all.erase(std::ranges::unique(all, {}, name_of).begin(), all.end());
+  for (std::span rest(all); !rest.empty();) rest = rest.subspan(edit(type, rest));
 }
 
-void PagedTable::edit(EffectType type, const PageEntry& operand) {
-  const uint32_t position = position_of(operand.field());
+// Applies the operands that are for the same page as the first, and returns their number.
+size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
+  const uint32_t position = operands.front().position;
   const Part* page = page_at(position);
   HF_ASSERT(page == nullptr || page->data != nullptr);  // V5
+  const Range range = page == nullptr ? free_range(position) : Range{page->from, page->to};
   const TablePage old = page == nullptr ? TablePage() : TablePage(*page, page->bytes());
-  const std::optional<uint32_t> found = old.find(position, operand.field());
-  if (found ? type == EffectType::kSetAdd : !adds_name(type)) return;
-  const uint32_t at = found ? *found : old.lower_bound(position);
-  const PageEntry was = found ? old.entry(at) : PageEntry();
-  const bool removes = type == EffectType::kHashDelete || type == EffectType::kSetRemove;
-  PageMaker made(old.bytes_of(0, old.count()) + operand.field().size() + operand.value().size() +
-                 2 * kMaxVarintBytes);
-  made.add(old, 0, at);
-  if (!removes) {
-    made.add(position, {operand.field(), (type == EffectType::kHashExpire ? was : operand).value(),
-                        (type == EffectType::kHashUpdate ? was : operand).expire_at_ms()});
+  operands = {operands.begin(),
+              std::ranges::upper_bound(operands, range.to, {}, &Operand::position)};
+  size_t bytes = old.bytes_of(0, old.count());
+  for (Operand& each : operands) {
+    const std::optional<uint32_t> found = old.find(each.position, each.entry.field());
+    each.is_there = found.has_value();
+    each.index = found ? *found : old.lower_bound(each.position);
+    bytes += each.entry.field().size() + each.entry.value().size() + 2 * kMaxVarintBytes;
   }
-  made.add(old, found ? at + 1 : at, old.count());
+  const auto changes = [type](const Operand& each) {
+    return each.is_there ? type != EffectType::kSetAdd : adds_name(type);
+  };
+  if (std::ranges::none_of(operands, changes)) return operands.size();
+  // Names of one position are in no order in a page.
+  std::ranges::sort(operands, {}, [](const Operand& each) {
+    return std::tuple(each.index, each.is_there, each.position, each.entry.field());
+  });
+
+  const bool removes = type == EffectType::kHashDelete || type == EffectType::kSetRemove;
+  PageMaker made(bytes);
+  uint32_t copied = 0;
+  for (const Operand& each : operands) {
+    if (!changes(each)) continue;
+    made.add(old, copied, each.index);
+    copied = each.index + (each.is_there ? 1 : 0);
+    if (removes) continue;
+    const PageEntry was = each.is_there ? old.entry(each.index) : PageEntry();
+    made.add(each.position,
+             {each.entry.field(), (type == EffectType::kHashExpire ? was : each.entry).value(),
+              (type == EffectType::kHashUpdate ? was : each.entry).expire_at_ms()});
+  }
+  made.add(old, copied, old.count());
   size_ = size_ + made.page().count() - old.count();
-  const size_t behind = index_behind(position);
-  if (page == nullptr) return replace(behind, 0, made.page(), free_range(position));
-  replace(behind - 1, 1, made.page(), {page->from, page->to});
-  if (removes && made.page().count() > 0) join_if_small(behind - 1);
+  const size_t replaced = page == nullptr ? 0 : 1, index = index_behind(position) - replaced;
+  replace(index, replaced, made.page(), range);
+  if (removes && made.page().count() > 0) join_if_small(index);
+  return operands.size();
 }
 
 // Only a neighbour that is in memory is joined (P4), and only when nothing lies between them (P2).
@@ -382,6 +437,7 @@ void PagedTable::replace(size_t index, size_t count, const TablePage& entries, R
   if (entries.count() > 0) divide(entries, 0, entries.count(), range, &fresh);
   const auto place = listed_.begin() + static_cast<ptrdiff_t>(index);
   for (const Listed& each : fresh) {
+    each.page->edited = count > 0;
     pages_->insert_unwritten(each.page, place == listed_.end() ? nullptr : place->page);
     count_page(*each.page);
   }

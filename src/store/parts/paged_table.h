@@ -39,12 +39,14 @@
 
 namespace holdfast {
 
+class HashTable;
+
 class PagedTable {
  public:
   using Visit = std::function<void(const PageEntry&)>;
 
-  // Whether the constructor may take it: it is a table of several names, of which none expires, and
-  // no image of it is being made.
+  // Whether the constructor may take it: it is a table of several names, and no image of it is
+  // being made.
   static bool can_take(ObjectType type, const Collection& value);
   PagedTable(ObjectType type, Collection table, const CollectionLimits& limits);
   // Of pages that were read from the device, which append_page() is given in their order.
@@ -62,6 +64,8 @@ class PagedTable {
   bool is_in_memory() const;  // It takes a step for each page.
   // Cuts about so many bytes. False: nothing was left to cut.
   bool cut_some(uint64_t bytes);
+  // As compact_collection().
+  uint64_t compact(uint64_t place);
   // As that of CollectionType.
   static bool destroy_some(Collection& value, uint64_t* budget);
 
@@ -82,7 +86,7 @@ class PagedTable {
   PageEntry draw(Random& random);
 
   // INT64_MAX if no field expires.
-  int64_t next_expiry_ms() const { return due_.empty() ? INT64_MAX : due_.begin()->first; }
+  int64_t next_expiry_ms() const;
   // Visits up to `limit` of the fields that are due.
   void visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const;
 
@@ -116,7 +120,14 @@ class PagedTable {
     uint32_t from;
     Part* page;
   };
+  struct Operand {
+    uint32_t position;
+    PageEntry entry;
+    uint32_t index = 0;  // in its page: of the entry with that name, or where one would go
+    bool is_there = false;
+  };
 
+  const HashTable* uncut_hash() const;
   uint32_t position_of(std::string_view name) const;
   size_t index_behind(uint32_t position) const;
   Part* listed_page(uint32_t position) const;
@@ -126,7 +137,7 @@ class PagedTable {
   uint64_t cut(uint32_t position);
   Part* pick_page(Random& random);
 
-  void edit(EffectType type, const PageEntry& operand);
+  size_t edit(EffectType type, std::span<Operand> operands);
   void join_if_small(size_t index);
   void replace(size_t index, size_t count, const TablePage& entries, Range range);
   void divide(const TablePage& entries, uint32_t first, uint32_t end, Range range,

@@ -97,6 +97,7 @@ struct Part : PartLink, PartLabel {
   bool fetching = false;
   bool unwritten = false;  // it counts for PartStore::unwritten_bytes() or changed_page_bytes()
   enum Kept : uint8_t { kNo, kWanted, kRecent } kept = kNo;  // in which list of its PartStore
+  bool edited = false;      // it took the place of another page of a hash or set
   bool read_ahead = false;  // the parts that follow it were asked for
 
   std::string_view bytes() const { return {data, size}; }

@@ -88,7 +88,8 @@ void PartStore::set_record(Part& part, RecordRef ref) {
     forget_bytes(part);
   } else if (!is_page(part) || part.died != Part::kAlive) {
     part.go_before(spent_);
-  } else if (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes()) {
+  } else if (part.edited ||
+             (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes())) {
     want(part);
   } else if (part.due_ms == 0) {
     part.go_before(written_);

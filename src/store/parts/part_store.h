@@ -76,6 +76,9 @@ class PartStore {
   }
   // What stays has grown far beyond that.
   bool is_overfull() const { return cools_ && staying() > share_ / 3; }
+  // Memory is over its limit, and the last try freed nothing.
+  bool is_stuck() const { return is_stuck_; }
+  void set_stuck(bool is_stuck) { is_stuck_ = is_stuck; }
   uint64_t limit() const { return memory_limit_; }
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
@@ -208,7 +211,7 @@ class PartStore {
   Device device_;
   uint64_t memory_limit_ = 0, share_ = 0;
   uint64_t limit_ = 0;  // for has_room(): memory.limit, or an OtherLimit
-  bool cools_ = false;
+  bool cools_ = false, is_stuck_ = false;
   uint64_t most_wanted_ = 0;        // bytes of wanted pages that stay, however short memory is
   std::optional<uint64_t> loaded_;  // bytes, under a LoadLimit
   uint64_t last_number_ = 0;

@@ -169,6 +169,25 @@ TEST_CASE("paged tables: workers that pop at the same time each wait for one pag
   CHECK(f.reads().fetched <= workers.size() + 1);
 }
 
+TEST_CASE("paged tables: a script that goes through many fields reads none on the spot") {
+  PagedServer f;
+  const std::string script =
+      "local sum = 0 for i = 1, 500 do "
+      "sum = sum + redis.call('HGET', 'h', i .. string.rep('n', 30)) end return sum";
+  CHECK(f.run({"EVAL", script, "0"}) == ":125250\r\n");
+  CHECK(f.reads().waited == 0);
+}
+
+TEST_CASE("paged tables: a page that was changed stays longer than one that was only cut") {
+  PagedServer f;
+  f.run({"HSET", "h", name(1), "new"});
+  f.save();
+  f.keyspace().parts().cool(UINT64_MAX);
+  const uint64_t before = f.reads().fetched;
+  CHECK(f.run({"HGET", "h", name(1)}) == "$3\r\nnew\r\n");
+  CHECK(f.reads().fetched == before);
+}
+
 TEST_CASE("paged tables: a field expires without a read") {
   PagedServer f;
   CHECK(f.run({"HPEXPIRE", "h", "5000", "FIELDS", "2", name(1), name(2)}) == "*2\r\n:1\r\n:1\r\n");

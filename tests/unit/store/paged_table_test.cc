@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "store/collection.h"
 #include "store/parts/part_records.h"
@@ -18,6 +19,7 @@ namespace {
 struct Twins {
   Twins(ObjectType its_type, uint64_t names) : type(its_type) {
     for (uint64_t n = 0; n < names; ++n) add(n, 10);
+    for (uint64_t n = 0; n < names; n += 7) expire(n, 150 + n);
     paged = {Encoding::kPaged, new PagedTable(type, paged, limits)};
   }
   ~Twins() {
@@ -101,6 +103,30 @@ TEST_CASE("paged table: random effects give what they give in a table") {
       CHECK(is_sound(twins.type, *page, page->bytes()));
       CHECK((page->size <= 1024 * 2 / 7 || page->count == 1));
     }
+  }
+}
+
+TEST_CASE("paged table: an effect with many names, some twice, gives what it gives in a table") {
+  using enum EffectType;
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    SeededRandom random(seed);
+    Twins twins(kTypes[seed % 2], 300);
+    const auto effects = twins.is_hash()
+                             ? std::vector{kHashSet, kHashUpdate, kHashExpire, kHashDelete}
+                             : std::vector{kSetAdd, kSetRemove};
+    for (int step = 0; step < 40; ++step) {
+      const EffectType effect = effects[random.below(effects.size())];
+      std::string operands;
+      for (uint64_t left = 1 + random.below(300); left > 0; --left) {
+        if (effect == kHashExpire) put_varint(operands, random.below(4) * 100);
+        put_bytes(operands, std::to_string(random.below(600)));
+        if (effect == kHashSet || effect == kHashUpdate) put_bytes(operands, std::to_string(left));
+      }
+      twins.apply(effect, operands);
+      REQUIRE(twins.table().size() == collection_type(twins.type).size(twins.plain));
+    }
+    CHECK(twins.same());
   }
 }
 
