@@ -472,7 +472,10 @@ void Checkpoint::gather(Image image, std::string_view bytes, Take take) {
   if (needs_none && image.ref == 0 && (by_ref || !object->dirty())) return;
   const bool large = !image.erase && by_ref && is_large(*object);
   const uint64_t id = image.hash ^ image.db;
-  if (take == Take::kListed && (large || put_off_.contains(id))) {
+  // A batch of values that are not quite large would make the slice many times as long.
+  const bool overflows = !image.erase && by_ref && bytes_.size() >= 2 * kSliceBytes &&
+                         object->memory() >= kSliceBytes / kBatchKeys;
+  if (take == Take::kListed && (large || overflows || put_off_.contains(id))) {
     large_.push_back({image.db, image.ref, std::string(bytes)});
     put_off_.insert(id);
     return;

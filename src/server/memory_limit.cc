@@ -147,7 +147,7 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
   const uint64_t limit = options_.memory_limit, bytes = (used - low_mark(limit)) / hosted_.size();
   const int64_t budget_us = (used > limit ? kUrgentBudgetUs : kCoolBudgetUs) / std::ssize(hosted_);
   // Only readers take memory so far, and they may bring tables in faster than those can be cut.
-  const bool can_wait = used <= limit + limit / 16;
+  const bool can_wait = !far_over_;
   Shard& shard = hosted.shard;
   Keyspace& keyspace = shard.keyspace();
   Checkpoint& checkpoint = shard.checkpoint();

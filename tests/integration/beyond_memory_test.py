@@ -190,6 +190,13 @@ def test_a_field_of_a_cold_hash_costs_a_page():
         check_peak(server, 32)
 
 
+def test_a_checkpoint_of_values_just_below_a_megabyte_keeps_the_bound():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        for number in range(100):
+            fill_hash(c, number, 800)
+        check_peak(server, 32)
+
+
 def test_hashes_with_a_field_that_expires_leave_memory():
     with Server("memory.limit=32mb") as server, server.client() as c:
         for number in range(200):
