@@ -45,6 +45,7 @@ seeds=$((seeds < 300 ? seeds : 300)) # as many as `make ci` runs
 room 400 build/mutant/sim
 room 700 build/mutant/sim
 room 800 build/mutant/sim
+room 850 build/mutant/sim --with nearest
 room 900 build/mutant/sim --slips
 echo "$caught passed, $missed failed"
 exit $((missed > 0 || caught == 0))

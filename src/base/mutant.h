@@ -164,6 +164,11 @@ enum class Mutant {
   kSearchOnTheSpot,  // C32
   kMissMessages,     // C34
   kNoFence,          // C34
+  // Mistakes of reads at replicas.
+  kOfReplicaReads = 850,
+  kSkipReadIndex,       // C1
+  kReplicaPastPledge,   // C1
+  kWriteOvertakesRead,  // G2
   // Faults by which an operator's slip destroys data: docs/internals/BELONGING.md.
   kOfSlips = 900,
   kIgnoreLabel,      // L1

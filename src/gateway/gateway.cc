@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/text/quoted.h"
+#include "store/glob.h"
 
 namespace holdfast {
 namespace {
@@ -41,6 +42,22 @@ void close_without_login(BackendContext& context) {
   for (Backend* backend : backends) {
     if (backend->connected() && !backend->has_features() && backend->unanswered() == 0) {
       backend->close("it has no login");
+    }
+  }
+}
+
+void tell_subscriber(GatewaySession& session, const SentinelEvent& event) {
+  if (!session.subscribed()) return;
+  const auto push = [&session](std::string frame) {
+    if (session.protocol() == 3) frame[0] = '>';
+    session.replies.push(frame);
+  };
+  if (session.subscriptions->of(SubscriptionKind::kChannel).contains(event.channel)) {
+    push(encode_command({"message", event.channel, event.text}));
+  }
+  for (const auto& [pattern, place] : session.subscriptions->of(SubscriptionKind::kPattern)) {
+    if (glob_match(pattern, event.channel)) {
+      push(encode_command({"pmessage", pattern, event.channel, event.text}));
     }
   }
 }
@@ -123,17 +140,15 @@ OtherGateways::Hooks Gateway::other_hooks() {
 // Most libraries ask a Sentinel again only when their connection breaks.
 Sentinel::Hooks Gateway::sentinel_hooks() {
   const auto listens = [](const GatewaySession& session) {
-    return session.subscribed() &&
-           session.subscriptions->of(SubscriptionKind::kChannel).contains(Sentinel::kSwitchChannel);
+    return session.port == GatewayPort::kSentinel ||
+           (session.subscribed() &&
+            session.subscriptions->of(SubscriptionKind::kChannel).contains(kSwitchChannel));
   };
-  const auto announce = [this, listens](const Address& from, const Address& to) {
-    const std::string text = options_.sentinel_name + " " + from.host + " " +
-                             std::to_string(from.port) + " " + to.host + " " +
-                             std::to_string(to.port);
-    std::string frame = encode_command({"message", Sentinel::kSwitchChannel, text});
+  const auto announce = [this](const SentinelEvent& event) {
     for (GatewaySession& session : sessions()) {
-      frame[0] = session.protocol() == 3 ? '>' : '*';
-      if (listens(session)) session.replies.push(frame);
+      if (session.port == GatewayPort::kSentinel || event.channel == kSwitchChannel) {
+        tell_subscriber(session, event);
+      }
     }
   };
   return {.own_address = [this] { return own_address(); },
@@ -143,7 +158,7 @@ Sentinel::Hooks Gateway::sentinel_hooks() {
                   if (session.steps.is_waiting()) session.resume_soon();
                 }
               },
-          .on_switch = announce,
+          .on_event = announce,
           .on_cut_off =
               [this, listens](bool again) {
                 for (GatewaySession& session : sessions()) {
@@ -182,20 +197,33 @@ void Gateway::run_after(int64_t ms, std::function<void()> task) {
 }
 
 Status Gateway::listen(const Options& where) {
-  const Status listens = clients().listen(where);
-  if (listens.ok()) nodes_.start();
-  return listens;
+  Status status = clients().listen(where);
+  for (const uint16_t port : {options_.gateway_read_port, options_.sentinel_port}) {
+    if (status.ok() && port != 0) status = clients().listen_also(with_only_port(where, port));
+  }
+  if (!status.ok()) return status;
+  nodes_.start();
+  if (options_.gateway_read_port != 0 || options_.sentinel_port != 0) sentinel_.activate();
+  return {};
+}
+
+// The node around this gateway hands its shards over first, so that clients move only once.
+void Gateway::stop_serving() {
+  constexpr int64_t kHandOverMs = 500, kClientsMoveMs = 1000;
+  is_stopping_ = true;
+  if (!sentinel_.can_move_clients()) return clients().stop();
+  run_after(kHandOverMs, [this] { sentinel_.leave(); });
+  run_after(kHandOverMs + kClientsMoveMs, [this] { clients().stop(); });
 }
 
 bool Gateway::drained() const {
+  if (is_stopping_ && !front_.clients().stopping()) return false;
   return std::ranges::all_of(sessions(), [](const GatewaySession& session) {
     return (session.delivery.idle() || session.waits_for_others()) && session.sent_all();
   });
 }
 
-std::string Gateway::why_not_ready() {
-  return clients().stopping() ? "it stops" : nodes_.why_not_ready();
-}
+std::string Gateway::why_not_ready() { return is_stopping_ ? "it stops" : nodes_.why_not_ready(); }
 
 void Gateway::serve_while_busy(const BusyNode& node) {
   busy_node = &node;

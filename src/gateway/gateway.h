@@ -62,8 +62,9 @@ class Gateway {
   Status listen(const Options& where);
   Status listen() { return listen(options_); }
   std::vector<Address> addresses() const { return front_.clients().addresses(); }
-  // Stops accepting and reading; what is on its way is still answered.
-  void stop_serving() { front_.clients().stop(); }
+  // Stops accepting and reading; what is on its way is still answered. Clients that follow a
+  // Sentinel are first given a moment to move.
+  void stop_serving();
   // Nothing is on its way any more.
   bool drained() const;
 
@@ -140,7 +141,7 @@ class Gateway {
   void run_after(int64_t ms, std::function<void()> task);
 
   // The text of INFO, with what the nodes and the other gateways have answered.
-  std::string info_text(const std::vector<std::string>& sections,
+  std::string info_text(const GatewaySession& asker, const std::vector<std::string>& sections,
                         std::span<const std::string_view> answers,
                         std::span<const std::string> of_gateways);
   std::function<void(std::string* info)> edit_info;  // has the last word on that text; may be empty
@@ -154,7 +155,8 @@ class Gateway {
   OtherGateways::Hooks other_hooks();
   Sentinel::Hooks sentinel_hooks();
   Address own_address();
-  void add_sections(MetricSheet& t, std::span<const std::string_view> answers);
+  void add_sections(MetricSheet& t, std::span<const std::string_view> answers,
+                    const GatewaySession* asker = nullptr);
   void answer_question(CommandArgs words, const OtherGateways::Reply& reply);
   std::string own_info(std::vector<std::string_view> sections);
   void look_for_others();
@@ -185,7 +187,7 @@ class Gateway {
   std::vector<std::string_view> args_;
   std::string password_;    // of the user "default", as the front knows it
   std::string reached_at_;  // its host for clients, as far as it was known last
-  bool is_ready_ = false;
+  bool is_ready_ = false, is_stopping_ = false;
   std::vector<uint64_t> retrying_, held_;  // clients
   std::set<uint64_t> subscribing_;
   bool retry_timer_set_ = false;

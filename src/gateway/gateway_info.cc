@@ -1,12 +1,15 @@
 // INFO of a gateway: its own figures, and the totals of the nodes behind it.
 #include "gateway/gateway_info.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <map>
 
 #include "base/text/quoted.h"
+#include "gateway/commands/families.h"
 #include "gateway/gateway.h"
 #include "resp/acl/hidden_password.h"
 #include "resp/largest_clients.h"
@@ -122,7 +125,8 @@ constexpr std::string_view kOfNodes[] = {"expired_keys",
                                          "acl_access_denied_auth",
                                          "acl_access_denied_cmd",
                                          "acl_access_denied_key",
-                                         "acl_access_denied_channel"};
+                                         "acl_access_denied_channel",
+                                         "acl_access_denied_db"};
 // and these by those of the other gateways.
 constexpr std::string_view kOfGateways[] = {"evicted_clients",
                                             "client_query_buffer_limit_disconnections",
@@ -141,7 +145,8 @@ constexpr std::string_view kOfGateways[] = {"evicted_clients",
                                             "acl_access_denied_auth",
                                             "acl_access_denied_cmd",
                                             "acl_access_denied_key",
-                                            "acl_access_denied_channel"};
+                                            "acl_access_denied_channel",
+                                            "acl_access_denied_db"};
 
 void add_figures(std::string_view other, std::span<const std::string_view> names,
                  std::string* info) {
@@ -206,6 +211,8 @@ void gateway_section(const GatewayFigures& own, const GatewayStats& stats, Metri
             "ASK replies from nodes.");
   t.counter("gateway_sent_apart", "holdfast_gateway_sent_apart_total", stats.sent_apart,
             "Commands sent again on another connection, because they had to wait at their node.");
+  t.counter("gateway_sent_to_primary", "holdfast_gateway_sent_to_primary_total",
+            stats.sent_to_primary, "Reads that the nearest copy has left to the primary.");
   t.counter("gateway_given_up", "holdfast_gateway_given_up_total", stats.given_up,
             "Commands that failed because no node took them in time.");
   t.counter("gateway_unknown_outcomes", "holdfast_gateway_unknown_outcomes_total", stats.unknown,
@@ -250,6 +257,28 @@ void own_memory_figure(uint64_t bytes, MetricSheet& t) {
           "Memory of the gateway itself. In its INFO, used_memory is the sum of the nodes.");
 }
 
+void replica_section(const Address& master, MetricSheet& t) {
+  t.line("role", "slave");
+  t.line("master_host", master.host);
+  t.line("master_port", master.port);
+  t.line("master_link_status", "up");
+  t.line("master_sync_in_progress", 0);
+  t.line("slave_repl_offset", 0);
+  t.line("slave_priority", 0);
+  t.line("slave_read_only", 1);
+}
+
+void sentinel_section(const GatewaySession& asker, MetricSheet& t) {
+  const SentinelView& view = asker.gateway.sentinel().view();
+  t.line("sentinel_masters", 1);
+  t.line("sentinel_tilt", 0);
+  t.line("master0",
+         fmt::format("name={},status={},address={},slaves={},sentinels={}",
+                     asker.nodes.options().sentinel_name, view.master.is_down ? "odown" : "ok",
+                     shown_address(asker, view.master.address).to_redis(), view.replicas.size(),
+                     view.sentinels.size() + 1));
+}
+
 // A gateway inside a node has the node's certificate, on which the node reports.
 std::vector<Problem> own_problems(const GatewayHooks& hooks) {
   if (!hooks.change_tls || !hooks.certificate) return {};
@@ -289,13 +318,26 @@ void Gateway::add_own_section(MetricSheet& t, size_t answering) {
 
 // In INFO a gateway poses as a server that has the data of all nodes. /metrics leaves that out,
 // because the nodes are scraped themselves.
-void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> answers) {
+void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> answers,
+                           const GatewaySession* asker) {
+  const GatewayPort port = asker == nullptr ? GatewayPort::kData : asker->port;
+  const bool is_sentinel = port == GatewayPort::kSentinel;
   const bool poses = t.is_info();
-  const bool is_cluster = !nodes_.topology.unsharded && !options_.gateway_standalone;
+  const bool is_cluster =
+      !nodes_.topology.unsharded && !options_.gateway_standalone && port == GatewayPort::kData;
   const uint64_t own_memory = hooks_.memory_used ? hooks_.memory_used() : 0;
   Totals totals = totals_of(*this, answers);
   if (t.section("Server")) {
-    server_section({&clients(), hooks_.process, run_id_, start_wall_ms_, is_cluster, "gateway"}, t);
+    const uint16_t number = port == GatewayPort::kData ? uint16_t{0} : asker->conn().local().port;
+    server_section({&clients(), hooks_.process, run_id_, start_wall_ms_, is_cluster, "gateway",
+                    is_sentinel, number},
+                   t);
+    t.gauge("sentinel_port", "", options_.sentinel_port, "The gateway's sentinel.port; 0: none.");
+    t.gauge("read_port", "", options_.gateway_read_port, "The gateway's read port; 0: none.");
+  }
+  if (is_sentinel) {
+    if (t.section("Sentinel")) sentinel_section(*asker, t);
+    return;
   }
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
@@ -349,7 +391,11 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
                   {.clients = clients().stats, .errors = front_.stats().calls.error_replies()}, t);
   }
   if (poses && t.section("Replication")) {
-    t.line("role", "master");
+    if (port == GatewayPort::kRead) {
+      replica_section(shown_address(*asker, sentinel_.named().address), t);
+    } else {
+      t.line("role", "master");
+    }
     t.line("connected_slaves", 0);
   }
   usage_sections(hooks_.process_usage, front_.stats().calls, t);
@@ -361,11 +407,12 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   }
 }
 
-std::string Gateway::info_text(const std::vector<std::string>& sections,
+std::string Gateway::info_text(const GatewaySession& asker,
+                               const std::vector<std::string>& sections,
                                std::span<const std::string_view> answers,
                                std::span<const std::string> of_gateways) {
   MetricSheet sheet(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
-  add_sections(sheet, answers);
+  add_sections(sheet, answers, &asker);
   std::string text = sheet.text();
   for (const std::string_view answer : answers) add_figures(answer, kOfNodes, &text);
   for (const std::string& other : of_gateways) add_figures(other, kOfGateways, &text);

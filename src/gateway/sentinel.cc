@@ -1,5 +1,6 @@
 // See sentinel.h. A beat has the gateway's number, run ID, address and the time since when it is
-// healthy.
+// healthy. Since 0.3.0 these are followed by its Sentinel and read ports, its claim, and whether it
+// leads.
 #include "gateway/sentinel.h"
 
 #include <algorithm>
@@ -10,6 +11,41 @@
 #include "base/text/parse_number.h"
 
 namespace holdfast {
+namespace {
+
+void tell_of_peer(OtherGateways& others, uint64_t to, std::string_view what, uint64_t number,
+                  const Sentinel::Peer& peer) {
+  const std::string words[] = {std::string(what),
+                               std::to_string(number),
+                               peer.run_id,
+                               peer.address.to_string(),
+                               std::to_string(peer.healthy_since_ms),
+                               std::to_string(peer.sentinel_port),
+                               std::to_string(peer.read_port),
+                               std::to_string(peer.claim),
+                               peer.leads ? "1" : "0"};
+  others.tell(to, std::vector<std::string_view>(std::begin(words), std::end(words)));
+}
+
+bool parse_peer(CommandArgs words, uint64_t* number, Sentinel::Peer* peer) {
+  const auto read = [words](size_t i, auto* to) {
+    return parse_number(words[i], to) == std::errc();
+  };
+  if (words.size() < 4 || !read(0, number) || !read(3, &peer->healthy_since_ms)) return false;
+  peer->run_id = words[1];
+  if (const Result<Address> address = Address::parse(words[2]); address.ok()) {
+    peer->address = address.value();
+  }
+  if (words.size() < 8) return true;
+  peer->leads = words[7] == "1";
+  return read(4, &peer->sentinel_port) && read(5, &peer->read_port) && read(6, &peer->claim);
+}
+
+bool is_at(const Sentinel::Peer& peer, const Address& address) {
+  return peer.address.host == address.host && peer.address.port == address.port;
+}
+
+}  // namespace
 
 Sentinel::Sentinel(Nodes& nodes, OtherGateways& others, std::string run_id, Hooks hooks)
     : nodes_(nodes),
@@ -17,6 +53,8 @@ Sentinel::Sentinel(Nodes& nodes, OtherGateways& others, std::string run_id, Hook
       hooks_(std::move(hooks)),
       started_ms_(nodes.clock().wall_ms()) {
   self_.run_id = std::move(run_id);
+  self_.sentinel_port = nodes.options().sentinel_port;
+  self_.read_port = nodes.options().gateway_read_port;
 }
 
 bool Sentinel::has_channel(std::string_view name) {
@@ -45,14 +83,14 @@ void Sentinel::beat() {
   // While this process has stood still, nobody else was silent.
   const int64_t now_ns = nodes_.clock().mono_ns();
   const int64_t late_ns = now_ns - std::exchange(beat_ns_, now_ns);
-  if (is_healthy() && late_ns > 2 * kBeatMs * kNsPerMs) {
+  if (is_healthy_ && late_ns > 2 * kBeatMs * kNsPerMs) {
     reached_ns_ = std::min(reached_ns_ + late_ns, now_ns);
   }
   probe();
   look();
   ask_peers();
   const bool was_cut_off = cut_off_ns_ != 0;
-  if (!is_healthy() && !was_cut_off) look_at_answers();
+  if (!is_healthy_ && !was_cut_off) look_at_answers();
   // Another gateway may send clients here until it has found out too.
   if (was_named_ && cut_off_ns_ != 0 && now_ns - cut_off_ns_ < kUnhealthyNs) {
     hooks_.on_cut_off(was_cut_off);
@@ -62,12 +100,11 @@ void Sentinel::beat() {
 
 void Sentinel::tell_all() {
   if (reached_ns_ == 0 && !settled_) return;  // It has nothing to say yet.
-  const std::string number = std::to_string(others_.number());
-  const std::string address = self_.address.to_string();
-  const std::string since = std::to_string(self_.healthy_since_ms);
-  const std::string_view words[] = {"sentinel", number, self_.run_id, address, since};
-  others_.tell(others_.number(), words);
-  for (const uint64_t member : others_.members()) others_.tell(member, words);
+  const uint64_t own = others_.number();
+  tell_of_peer(others_, own, "sentinel", own, self_);
+  for (const uint64_t member : others_.members()) {
+    tell_of_peer(others_, member, "sentinel", own, self_);
+  }
 }
 
 // A refusal comes as no reply. Any other error is that of a node which does not know the question.
@@ -128,24 +165,87 @@ void Sentinel::look_at_answers() {
 void Sentinel::heard(CommandArgs words) {
   uint64_t number = 0;
   Peer peer;
-  if (words.size() < 4 || parse_number(words[0], &number) != std::errc() ||
-      parse_number(words[3], &peer.healthy_since_ms) != std::errc()) {
-    return;
-  }
+  if (!parse_peer(words, &number, &peer)) return;
   const int64_t now_ns = nodes_.clock().mono_ns();
   if (number == others_.number()) {
     if (now_ns - std::exchange(echo_ns_, now_ns) > 3 * kBeatMs * kNsPerMs)
       echoes_since_ns_ = now_ns;
   } else {
-    if (const Result<Address> address = Address::parse(words[2]); address.ok())
-      peer.address = address.value();
-    peer.run_id = words[1];
     peer.heard_ns = now_ns;
-    const bool is_new = peers_.insert_or_assign(number, std::move(peer)).second;
+    std::erase_if(lost_, [&](const auto& each) {
+      return each.first == number || is_at(each.second, peer.address);
+    });
+    Peer& known = peers_[number];
+    const bool is_new = known.run_id != peer.run_id;
+    if (peer.address.port == 0 && !is_new) peer.address = known.address;  // It is stopping.
+    known = std::move(peer);
     activate();
-    if (is_new) tell_all();
+    if (is_new) {
+      tell_all();
+      for (const auto* all : {&peers_, &lost_}) {
+        for (const auto& [its, other] : *all) {
+          if (other.is_gone) tell_of_peer(others_, number, "sentinel-lost", its, other);
+        }
+      }
+    }
   }
   look();
+}
+
+void Sentinel::heard_of_lost(CommandArgs words) {
+  uint64_t number = 0;
+  Peer peer;
+  if (parse_peer(words, &number, &peer) && !peers_.contains(number)) note_lost(number, peer);
+}
+
+void Sentinel::note_lost(uint64_t number, const Peer& peer) {
+  if (number == others_.number() || (peer.sentinel_port == 0 && peer.read_port == 0)) return;
+  (lost_[number] = peer).is_gone = true;
+  if (lost_.size() <= kMaxLost) return;
+  lost_.erase(std::ranges::min_element(lost_, {}, [](auto& each) { return each.second.heard_ns; }));
+}
+
+void Sentinel::forget_lost() {
+  lost_.clear();
+  std::erase_if(peers_, [](const auto& each) { return each.second.is_gone; });
+  show();
+}
+
+bool Sentinel::can_move_clients() const {
+  const auto can_take_them = [this](const auto& each) {
+    return each.second.may_be_named() && !is_at(each.second, self_.address);
+  };
+  return settled_ && is_healthy_ &&
+         (was_named_ || self_.read_port != 0 || self_.sentinel_port != 0) &&
+         std::ranges::any_of(peers_, can_take_them);
+}
+
+void Sentinel::leave() {
+  is_leaving_ = true;
+  self_.healthy_since_ms = 0;
+  tell_all();
+  look();
+}
+
+void Sentinel::look_at_lead(int64_t now_ns) {
+  const Options& options = nodes_.options();
+  const ClusterMap& map = nodes_.topology.map();
+  const bool leads = self_.sentinel_port != 0 && options.replication != Replication::kNone &&
+                     !map.shards.empty() && map.shards[0].primary().node == options.cluster_node &&
+                     options.mode == Mode::kStandalone;
+  const bool is_news = std::exchange(self_.leads, leads) != leads;
+  if (is_news) leads_since_ns_ = now_ns;
+  const bool claims = leads && settled_ && self_.may_be_named() && self_.claim <= highest_claim() &&
+                      (named_.run_id == self_.run_id || now_ns - leads_since_ns_ >= kClaimsNs);
+  if (claims) self_.claim = highest_claim() + 1;
+  if (is_news || claims) tell_all();
+}
+
+// Of the others.
+uint64_t Sentinel::highest_claim() const {
+  uint64_t highest = 0;
+  for (const auto& [number, peer] : peers_) highest = std::max(highest, peer.claim);
+  return highest;
 }
 
 void Sentinel::look() {
@@ -158,14 +258,19 @@ void Sentinel::look() {
 
   is_healthy_ = reached_ns_ != 0 && now_ns - reached_ns_ < kUnhealthyNs;
   // Which gateway is the oldest must not depend on which was asked first.
-  if (is_healthy_ && self_.healthy_since_ms == 0) {
+  if (is_healthy() && self_.healthy_since_ms == 0) {
     self_.healthy_since_ms = settled_ ? nodes_.clock().wall_ms() : started_ms_;
     tell_all();
   }
   const auto missed_ns = [this](const Peer& peer) {
     return echo_ns_ - std::max(peer.heard_ns, echoes_since_ns_);
   };
-  std::erase_if(peers_, [&](const auto& each) { return missed_ns(each.second) > kForgottenNs; });
+  std::erase_if(peers_, [&](const auto& each) {
+    const bool is_lost = missed_ns(each.second) > kForgottenNs;
+    if (is_lost) note_lost(each.first, each.second);
+    return is_lost;
+  });
+  look_at_lead(now_ns);
   std::vector<const Peer*> all = {&self_};
   for (auto& [number, peer] : peers_) {
     peer.is_gone = peer.is_gone || missed_ns(peer) > kGoneNs;
@@ -179,38 +284,75 @@ void Sentinel::look() {
   if (!knows_all && now_ns - activated_ns_ < kSettlesNs) return;
   named_ = self_;
   choose(all);
+  show();
   settled_ = true;
   hooks_.on_settled();
 }
 
 // If none is healthy, the last choice stays.
 void Sentinel::choose(const std::vector<const Peer*>& among) {
-  const auto age = [](const Peer* of) { return std::tie(of->healthy_since_ms, of->run_id); };
+  const uint64_t highest = std::max(highest_claim(), self_.claim);
+  const auto rank = [highest](const Peer* of) {
+    return std::tuple(highest == 0 || of->claim != highest, !of->leads, of->healthy_since_ms,
+                      std::string_view(of->run_id));
+  };
   const Peer* best = nullptr;
   for (const Peer* peer : among) {
-    const bool may_be_named = peer->healthy_since_ms != 0 && peer->address.port != 0;
-    if (may_be_named && (best == nullptr || age(peer) < age(best))) best = peer;
+    if (peer->may_be_named() && (best == nullptr || rank(peer) < rank(best))) best = peer;
   }
   was_named_ = was_named_ || best == &self_;
+  if (settled_) show();  // Clients hear that the master is down before they hear of the next.
   if (best == nullptr) return;
   const Address before = std::exchange(named_, *best).address;
-  if (!settled_ || before.to_string() == named_.address.to_string()) return;
-  log_info("clients that ask a Sentinel are sent to another gateway",
-           {{"from", before.to_string()}, {"to", named_.address.to_string()}});
-  hooks_.on_switch(before, named_.address);
+  if (!settled_) return;
+  if (!is_at(named_, before)) {
+    log_info("clients that ask a Sentinel are sent to another gateway",
+             {{"from", before.to_string()}, {"to", named_.address.to_string()}});
+  }
+  show();
+}
+
+// A gateway that has started anew may be there twice, with different numbers. The live one counts.
+void Sentinel::show() {
+  std::map<std::string, const Peer*> by_address = {{self_.address.to_string(), &self_}};
+  for (const auto* all : {&peers_, &lost_}) {
+    for (const auto& [number, peer] : *all) {
+      const Peer*& listed = by_address[peer.address.to_string()];
+      if (listed == nullptr || (listed->is_gone && !peer.is_gone)) listed = &peer;
+    }
+  }
+  SentinelView view{{named_.address, named_.run_id, true}};
+  for (const auto& [address, peer] : by_address) {
+    if (peer->address.port == 0) continue;
+    if (is_at(*peer, named_.address)) view.master.is_down = !peer->may_be_named();
+    const std::string& host = peer->address.host;
+    if (peer->read_port != 0) {
+      view.replicas.push_back(
+          {Address::tcp(host, peer->read_port), peer->run_id, !peer->may_be_named()});
+    }
+    if (peer->sentinel_port != 0 && peer != &self_) {
+      view.sentinels.push_back(
+          {Address::tcp(host, peer->sentinel_port), peer->run_id, peer->is_gone});
+    }
+  }
+  std::swap(view, view_);
+  if (!settled_) return;
+  for (const SentinelEvent& event : events_between(view, view_, nodes_.options().sentinel_name)) {
+    hooks_.on_event(event);
+  }
 }
 
 // The gateways of a server of several processes share one address.
-std::vector<Sentinel::Peer> Sentinel::others() const {
-  std::map<std::string, Peer> by_address;
+std::vector<SentinelView::Instance> Sentinel::others() const {
+  std::map<std::string, const Peer*> by_address;
   for (const auto& [number, peer] : peers_) {
-    if (peer.address.port == 0 || peer.is_gone) continue;
-    by_address.emplace(peer.address.to_string(), peer);
+    if (peer.address.port != 0 && !peer.is_gone)
+      by_address.emplace(peer.address.to_string(), &peer);
   }
   by_address.erase(self_.address.to_string());
-  std::vector<Peer> all;
+  std::vector<SentinelView::Instance> all;
   all.reserve(by_address.size());
-  for (auto& [address, peer] : by_address) all.push_back(std::move(peer));
+  for (const auto& [address, peer] : by_address) all.push_back({peer->address, peer->run_id});
   return all;
 }
 

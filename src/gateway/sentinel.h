@@ -5,6 +5,11 @@
 // change only when its gateway fails. No election is needed: any gateway is right for any client,
 // so two that disagree for a moment do no harm.
 //
+// In a group whose gateways have a sentinel.port, the primary's gateway is named instead, which
+// saves each request a hop. So that a primary which leads only briefly moves no clients, its
+// gateway *claims* the place after a while, with a number above all earlier claims. The highest
+// claim holds until its gateway fails.
+//
 // A gateway is *healthy* while at least half of the primaries have told it lately that they can
 // commit. Gateways tell each other so through the hub, each in a *beat*. One whose
 // beats stop is given up, but only by a gateway that hears its own.
@@ -14,7 +19,7 @@
 // going to choose, and closes the clients that may have been sent to it. Otherwise the outage hits
 // all gateways alike, and its clients do best to wait.
 //
-// Nothing of this runs until some gateway is asked.
+// Without sentinel.port or gateway.read_port, nothing of this runs until some gateway is asked.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -30,6 +35,7 @@
 #include "base/lifetime.h"
 #include "gateway/nodes/nodes.h"
 #include "gateway/other_gateways.h"
+#include "gateway/sentinel_view.h"
 
 namespace holdfast {
 
@@ -41,15 +47,19 @@ class Sentinel {
     int64_t healthy_since_ms = 0;  // by its wall clock; 0: it is cut off, or was never healthy
     int64_t heard_ns = 0;
     bool is_gone = false;
+    uint16_t sentinel_port = 0, read_port = 0;
+    uint64_t claim = 0;
+    bool leads = false;  // Its node is a group's primary.
+
+    bool may_be_named() const { return !is_gone && healthy_since_ms != 0 && address.port != 0; }
   };
   struct Hooks {
     std::function<Address()> own_address;  // without a port if it has none
     std::function<void()> on_settled;
-    std::function<void(const Address& from, const Address& to)> on_switch;
+    std::function<void(const SentinelEvent&)> on_event;
     // Clients are to leave. It is called `again` for those that have come since.
     std::function<void(bool again)> on_cut_off;
   };
-  static constexpr std::string_view kSwitchChannel = "+switch-master";
 
   // Both outlive the object.
   Sentinel(Nodes& nodes, OtherGateways& others, std::string run_id, Hooks hooks);
@@ -60,11 +70,21 @@ class Sentinel {
   void activate();
   // This gateway knows enough of the others to answer a client.
   bool is_settled() const { return settled_; }
-  bool is_healthy() const { return is_healthy_; }
+  bool is_healthy() const { return is_healthy_ && !is_leaving_; }
   const Peer& named() const { return named_; }
-  std::vector<Peer> others() const;
-  // A beat has come.
+  // REQUIRES: is_settled().
+  const SentinelView& view() const { return view_; }
+  // The data ports of the others that are not gone.
+  std::vector<SentinelView::Instance> others() const;
+  // A beat has come, or another gateway tells of one that it has lost.
   void heard(CommandArgs words);
+  void heard_of_lost(CommandArgs words);
+  void forget_lost();
+
+  // Whether clients may have been sent here, and another gateway can take them.
+  bool can_move_clients() const;
+  // This gateway is going to stop, and is no longer named or offered for reads.
+  void leave();
 
  private:
   static constexpr int64_t kBeatMs = 250;
@@ -74,6 +94,8 @@ class Sentinel {
   // A peer that is gone is still asked for so long: it may be on the majority's side of a cut.
   static constexpr int64_t kForgottenNs = 10 * kNsPerSecond;
   static constexpr int64_t kSettlesNs = kNsPerSecond;
+  static constexpr int64_t kClaimsNs = 5 * kNsPerSecond;
+  static constexpr size_t kMaxLost = 16;
 
   void beat();
   void tell_all();
@@ -81,20 +103,27 @@ class Sentinel {
   void ask_peers();
   void look_at_answers();
   void look();
+  void look_at_lead(int64_t now_ns);
+  void note_lost(uint64_t number, const Peer& peer);
+  uint64_t highest_claim() const;
   void choose(const std::vector<const Peer*>& among);
+  void show();
 
   Nodes& nodes_;
   OtherGateways& others_;
   const Hooks hooks_;
   Peer self_, named_;
-  std::map<uint64_t, Peer> peers_;                  // by their numbers
+  std::map<uint64_t, Peer> peers_;  // by their numbers
+  std::map<uint64_t, Peer> lost_;   // were peers, and are still listed
+  SentinelView view_;
+  int64_t leads_since_ns_ = 0;
   std::map<const GatewayNode*, int64_t> ready_ns_;  // when each primary last said that it was
   const int64_t started_ms_;
   int64_t activated_ns_ = 0;  // 0: it is not active
   int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
   int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
   bool settled_ = false;
-  bool is_healthy_ = false, was_named_ = false;
+  bool is_healthy_ = false, was_named_ = false, is_leaving_ = false;
   int64_t beat_ns_ = 0;  // of the last
 
   struct Asked {

@@ -23,10 +23,12 @@ struct PortOption {
   const std::vector<std::string>& hosts;
 };
 
-std::array<PortOption, 5> ports_of(const Options& o) {
+std::array<PortOption, 7> ports_of(const Options& o) {
   return {{{"--port ", o.resp_port, o.resp_bind},
            {"--set tls.port=", o.tls.port, o.resp_bind},
            {"--set gateway.port=", o.gateway_port, o.resp_bind},
+           {"--set gateway.read_port=", o.gateway_read_port, o.resp_bind},
+           {"--set sentinel.port=", o.sentinel_port, o.resp_bind},
            {"--set http.port=", o.http_port, o.http_bind},
            {"--set nbd.port=", o.nbd_port, o.nbd_bind}}};
 }

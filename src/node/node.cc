@@ -335,11 +335,7 @@ Status Node::open_gateway() {
       };
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
-  Options where = options_;
-  where.resp_port = options_.gateway_port;
-  where.tls.port = 0;
-  where.resp_unix_socket.clear();
-  return system_.gateway->listen(where);
+  return system_.gateway->listen(with_only_port(options_, options_.gateway_port));
 }
 
 Status Node::open_http() {

@@ -59,6 +59,10 @@ Status check_ports_differ(const Options& options) {
   if (options.mode == Mode::kStandalone || options.mode == Mode::kStorage) {
     add("gateway.port", options.resp_bind, options.gateway_port);
   }
+  if (options.mode != Mode::kCoordinator) {
+    add("gateway.read_port", options.resp_bind, options.gateway_read_port);
+    add("sentinel.port", options.resp_bind, options.sentinel_port);
+  }
   add("nbd.port", options.nbd_bind, options.nbd_port);
   add("http.port", options.http_bind, options.http_port);
   for (size_t i = 0; i < all.size(); ++i) {
@@ -92,6 +96,13 @@ Result<Listening> listen_for_clients(Net& net, const Options& options,
     return Status::unavailable("resp.bind: this machine has none of these addresses");
   }
   return listening;
+}
+
+Options with_only_port(Options options, uint16_t port) {
+  options.resp_port = port;
+  options.tls.port = 0;
+  options.resp_unix_socket.clear();
+  return options;
 }
 
 Status can_listen_for_nodes(Net& net, const Options& options) {

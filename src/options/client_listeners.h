@@ -16,4 +16,7 @@ Status can_listen_for_nodes(Net& net, const Options& options);
 // Refuses options that give one port to two services. The message begins with an option's name.
 Status check_ports_differ(const Options& options);
 
+// The options for listening at a further port, which has the hosts and the TLS of resp.port.
+Options with_only_port(Options options, uint16_t port);
+
 }  // namespace holdfast

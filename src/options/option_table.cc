@@ -30,6 +30,7 @@ const WordSet<Mode> kModeWords{"standalone, storage, coordinator, gateway",
                                 {"gateway", Mode::kGateway}}};
 const WordSet<Founding> kFoundingWords{"auto, manual",
                                        {{"auto", Founding::kAuto}, {"manual", Founding::kManual}}};
+const WordSet<bool> kReadsWords{"primary, nearest", {{"primary", false}, {"nearest", true}}};
 const WordSet<Replication> kReplicationWords{
     "none, raft", {{"none", Replication::kNone}, {"raft", Replication::kRaft}}};
 const WordSet<EvictionPolicy> kEvictionWords{
@@ -418,6 +419,13 @@ const OptionSpec kTable[] = {
      "A second port of a storage node or group member, for clients without cluster support. "
      "Whichever node they connect to, their commands are forwarded to the node that has the keys, "
      "even after a failover. 0: none."},
+    {port(&O::gateway_read_port), "gateway.read_port", "", "", kAtStart,
+     "A port at which a gateway looks like a Redis replica, and which Sentinels list as one. Its "
+     "reads go to the nearest copy, and see every acknowledged write. 0: none."},
+    {choice(&O::gateway_reads_nearest, kReadsWords), "gateway.reads", "", "", kRuntime,
+     "Where a gateway sends reads. primary: to the primary, unless the client has sent READONLY or "
+     "uses gateway.read_port. nearest: to the nearest copy. Either way they see every "
+     "acknowledged write."},
     {endpoints(&O::gateway_seeds), "gateway.seeds", "", "", kAtStart,
      "For a gateway without coordinators: the nodes that it asks once a second which node serves "
      "which keys (CLUSTER SLOTS). It also asks the nodes named in their answers. A server that is "
@@ -450,6 +458,8 @@ const OptionSpec kTable[] = {
      "When more than this, or more than 50,000 commands, wait on one connection to a node, the "
      "gateway stops reading from the clients that use it. Each may still send one short command."},
 
+    {port(&O::sentinel_port), "sentinel.port", "", "", kAtStart,
+     "A port at which a gateway is a Redis Sentinel and nothing else; 26379 is usual. 0: none."},
     {any_text(&O::sentinel_name), "sentinel.name", "", "", kAtStart,
      "The name of the master for clients that use gateways as Sentinels."},
     {endpoint(&O::sentinel_announce), "sentinel.announce", "", "", kAtStart,

@@ -194,7 +194,9 @@ struct Options {
   std::string source_user;      // empty: default
   std::string source_password;  // empty: none
 
-  uint16_t gateway_port = 0;               // of the gateway within a server; 0: none
+  uint16_t gateway_port = 0;       // of the gateway within a server; 0: none
+  uint16_t gateway_read_port = 0;  // 0: none
+  bool gateway_reads_nearest = false;
   std::vector<std::string> gateway_seeds;  // "HOST:PORT"
   std::string gateway_user;                // empty: default
   std::string gateway_password;            // empty: none
@@ -205,6 +207,7 @@ struct Options {
   bool gateway_ordered = false;
   bool gateway_standalone = false;
   uint64_t gateway_queue_bytes = 64ULL << 20;  // that wait on one connection
+  uint16_t sentinel_port = 0;                  // 0: none
   std::string sentinel_name = "mymaster";
   std::string sentinel_announce;
   bool sentinel_open = false;

@@ -167,7 +167,11 @@ void Replica::receive(const Message& message) {
       std::holds_alternative<SnapshotEnd>(body) || std::holds_alternative<SnapshotOk>(body);
   const bool repair =
       std::holds_alternative<GetRecord>(body) || std::holds_alternative<RecordIs>(body);
-  if (!snapshot && !repair) {
+  const bool tells_commit = std::holds_alternative<ReadIndexIs>(body);
+  const bool reads = tells_commit || std::holds_alternative<ReadIndex>(body) ||
+                     std::holds_alternative<KeysUsed>(body);
+  if (tells_commit) step(Received{message});
+  if (!snapshot && !repair && !reads) {
     note_copy(message);
     step(Received{message});
     return;
@@ -176,8 +180,10 @@ void Replica::receive(const Message& message) {
   if (message.shard != shard_ || message.to != core_->self()) return;
   if (snapshot) {
     owner_.on_snapshot(message);
-  } else {
+  } else if (repair) {
     owner_.on_repair(message);
+  } else {
+    owner_.on_reads(message);
   }
 }
 

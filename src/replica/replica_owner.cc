@@ -21,4 +21,9 @@ bool ReplicaHooks::share_parts(const Member& with, bool here) const {
          (!link || (found != nullptr && (found->has(kFeatureParts) || found->store().parts)));
 }
 
+bool ReplicaHooks::knows_read_index(const Member& member) const {
+  const PeerLink* found = link ? link(member.node) : nullptr;
+  return !link || (found != nullptr && found->has(kFeature03));
+}
+
 }  // namespace holdfast

@@ -33,6 +33,7 @@ struct ReplicaHooks {
   bool is_delayed(const Member& from) const;
   // Whether that member and this one keep values in parts. `here`: this one does.
   bool share_parts(const Member& with, bool here) const;
+  bool knows_read_index(const Member& member) const;
 };
 
 // What the shard does with what the core decides. Called inside step().
@@ -60,6 +61,8 @@ class ReplicaOwner {
   virtual void on_snapshot(const Message& message) = 0;
   // Likewise of damaged records.
   virtual void on_repair(const Message& message) = 0;
+  // A message about reads at replicas.
+  virtual void on_reads(const Message& message) = 0;
   // An entry of the log, on the device, cannot be read back.
   virtual void on_log_damaged(const Status& status) = 0;
 };

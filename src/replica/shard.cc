@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/probe_room.h"
+#include "replica/reads/reads.h"
 #include "replica/reload.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
@@ -352,6 +353,7 @@ void Shard::committed(const LogPosition& upto) {
   if (serves_) traces_.committed(upto.seq, reactor_.clock().mono_ns(), reactor_.clock().wall_ms());
   checkpoint_.committed();
   snapshots_->committed();
+  reads_->on_applied();
   if (events_.on_commit) events_.on_commit();
 }
 
@@ -534,15 +536,9 @@ bool Shard::has_others() const { return replica_->core().has_others(); }
 
 bool Shard::lease_valid() const { return replica_->lease_valid(); }
 
-void Shard::confirm_read(std::function<void(bool ok)> done) {
-  reads_.emplace(++reads_asked_, std::move(done));
-  replica_->step(ReadAsked{reads_asked_});
-}
+void Shard::on_read_ready(uint64_t token, bool ok) { reads_->on_ready(token, ok); }
 
-void Shard::on_read_ready(uint64_t token, bool ok) {
-  const auto asked = reads_.extract(token);
-  if (!asked.empty()) asked.mapped()(ok);
-}
+void Shard::on_reads(const Message& message) { reads_->receive(message); }
 
 bool Shard::accepts_writes() const { return !failed() && serves_ && replica_->accepting(); }
 

@@ -24,7 +24,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -54,6 +53,7 @@
 namespace holdfast {
 
 class LogApplier;
+class Reads;
 class Reload;
 class Repairs;
 class Replica;
@@ -148,9 +148,8 @@ class Shard final : private ReplicaOwner {
   // What is there may be read now: nobody else can have changed it. To be asked after a command has
   // come in.
   bool lease_valid() const;
-  // Without a lease: asks the other members. `done`, maybe within the call, says whether what is
-  // there may be read by who has asked before; false: this replica does not lead (any more).
-  void confirm_read(std::function<void(bool ok)> done);
+  // Without a lease, and at a replica, reads are confirmed there.
+  Reads& reads() { return *reads_; }
   // Commands that write may run.
   bool accepts_writes() const;
 
@@ -308,6 +307,7 @@ class Shard final : private ReplicaOwner {
   void on_send_snapshot(const Member& to) override;
   void on_snapshot(const Message& message) override;
   void on_repair(const Message& message) override;
+  void on_reads(const Message& message) override;
   void on_log_damaged(const Status& status) override;
   void start_repairs();
   void on_part_damaged();
@@ -328,8 +328,7 @@ class Shard final : private ReplicaOwner {
 
   SeededRandom own_random_{1};
   std::unique_ptr<Replica> replica_;
-  uint64_t reads_asked_ = 0;
-  std::map<uint64_t, std::function<void(bool)>> reads_;  // that wait for an answer
+  std::unique_ptr<Reads> reads_;
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<Repairs> repairs_;
   std::unique_ptr<LogApplier> applier_;

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "replica/consensus/elected_core.h"
+#include "replica/reads/reads.h"
 #include "replica/record_loader.h"
 #include "replica/reload.h"
 #include "replica/repairs.h"
@@ -432,6 +433,8 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
   replica_->start(replica, std::move(state), members_);
   serves_ = replica_->core().ready();
   checkpoint_.set_all_committed(!serves_);  // see take_state()
+  reads_ = std::make_unique<Reads>(
+      Reads::Host{reactor_, keyspace_, *replica_, options_.hooks, committed_, serves_});
   start_repairs();
   start_applier();
   return {};

@@ -32,6 +32,7 @@ Clients::~Clients() {
 
 void Clients::clear() {
   listening_ = {};
+  further_.clear();
   gathered_.clear();
   all_.clear();
 }
@@ -42,6 +43,18 @@ Status Clients::listen(const Options& where) {
   if (!made.ok()) return made.status();
   listening_ = std::move(made.value());
   return {};
+}
+
+Status Clients::listen_also(const Options& where) {
+  Listening first = std::exchange(listening_, {});
+  const Status status = listen(where);
+  further_.push_back(std::exchange(listening_, std::move(first)));
+  return status;
+}
+
+void Clients::accept_waiting() {
+  listening_.accept_waiting();
+  for (Listening& each : further_) each.accept_waiting();
 }
 
 // "Any port" stays the one that it was.
@@ -57,6 +70,7 @@ Status Clients::listen_again() {
 void Clients::stop() {
   stopping_ = true;
   listening_ = {};
+  further_.clear();
   for (const auto& [id, client] : all_) client->update_reading();
 }
 

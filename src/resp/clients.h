@@ -66,6 +66,8 @@ class Clients {
 
   // Opens the listeners of these options; the first failure is returned with its address.
   Status listen(const Options& where);
+  // Opens further ones, which addresses() leaves out.
+  Status listen_also(const Options& where);
   // After resp.bind or resp.port was changed. Who is connected stays. After an error it listens
   // nowhere.
   Status listen_again();
@@ -77,7 +79,7 @@ class Clients {
     id_step_ = step;
   }
   // Accepts who waits, now and not in the next turn.
-  void accept_waiting() { listening_.accept_waiting(); }
+  void accept_waiting();
   // One that did not come by itself.
   ClientConn& adopt(std::unique_ptr<Conn> conn);
   // Accepts and reads nothing more; what is answered still leaves.
@@ -134,6 +136,7 @@ class Clients {
   const Options& options_;
   const Owner owner_;
   Listening listening_;
+  std::vector<Listening> further_;
   uint64_t next_id_ = 1, id_step_ = 1;
   Intake intake_{reactor_.clock(), options_};
   ClientMemory memory_{reactor_, options_};

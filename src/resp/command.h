@@ -207,6 +207,8 @@ struct Command {
   const bool walks_pages;
   // The command can make a value stay in memory, so it waits for room although it has no kDenyOom.
   const bool keeps_values;
+  // A replica can answer it for the primary. That excludes cursors, which hold only at one node.
+  const bool suits_replicas;
   const bool audited;  // each call goes to the log (audit.h)
   std::vector<std::unique_ptr<Command>> subcommands;
 

@@ -116,6 +116,14 @@ bool may_walk_pages(const CommandSpec& spec) {
                                "sort_ro", "dump", "copy", "move", "rename", "renamenx"});
 }
 
+bool suits_a_replica(const CommandSpec& spec) {
+  if ((spec.flags & (kReadonly | kBlocking | kAdmin)) != kReadonly) return false;
+  if (is_one_of(spec.name, {"hscan", "sscan", "zscan", "touch", "freq", "idletime", "usage"})) {
+    return false;
+  }
+  return spec.keys[0].has_keys() || is_one_of(spec.name, {"ft.search", "ft.aggregate"});
+}
+
 // A full device allows a move between lists, so that workers can drain a queue.
 uint32_t all_flags(const CommandSpec& spec) {
   const bool only_moves = is_one_of(spec.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"});
@@ -143,6 +151,7 @@ Command::Command(const CommandSpec& s, const Command* container)
       reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),
       walks_pages(may_walk_pages(s)),
       keeps_values(is_one_of(s.name, {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex"})),
+      suits_replicas(suits_a_replica(s)),
       audited(std::ranges::count(kAudited, full_name) > 0) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));

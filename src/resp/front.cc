@@ -140,7 +140,7 @@ std::string Front::refusal(FrontClient& client, const Command& command,
 
 std::string Front::denial(FrontClient& client, const Command& command,
                           std::span<const std::string_view> args) {
-  const AclDecision decision = access_.check(client, command, args);
+  const AclDecision decision = access_.check(client, command, args, true);
   if (decision.allowed()) return {};
   const AclContext context = client.in_multi ? AclContext::kMulti : AclContext::kTopLevel;
   access_.record_denial(client, decision, context, command, args);
@@ -177,7 +177,8 @@ bool Front::pauses(FrontClient& client, const Command& command,
       command.full_name == "auth")
     return false;
   if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
-  client.paused = (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();
+  client.paused =
+      (writes || !pause_.writes_only) && access_.check(client, command, args, true).allowed();
   return client.paused;
 }
 

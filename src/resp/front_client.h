@@ -86,10 +86,14 @@ class FrontClient : public ClientConn {
   virtual void lose_user() { close_now("its user was deleted or changed"); }
   // Whether invalidations can be redirected to the client with that id.
   virtual bool can_redirect_to(uint64_t other) const { return clients().find(other) != nullptr; }
+  // The database in which a command would run that is sent or queued now.
+  virtual int next_database() const = 0;
+  // Whether a SELECT is a gateway's own, which may name a database that the user has no right to.
+  virtual bool follows_its_client() const { return false; }
   // Whether HELLO is answered without a login.
   virtual bool greets_strangers() const { return false; }
   struct Greeting {
-    std::string_view mode = "standalone", role = "master";
+    std::string_view mode = "standalone", role = "master";  // A Sentinel has no role.
   };
   virtual Greeting greeting() const = 0;  // for HELLO
 

@@ -22,6 +22,8 @@ struct ServerStats {
   Counter acl_denied_command = 0;
   Counter acl_denied_key = 0;
   Counter acl_denied_channel = 0;
+  Counter acl_denied_database = 0;
+  Counter replica_reads = 0;
   Counter writes_paused = 0;        // turns from which on commands that write waited for the log
   Counter messages_from_nodes = 0;  // published there
   Counter replies_held = 0;         // replies that waited for a commit

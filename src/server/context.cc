@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "replica/expire_due.h"
+#include "replica/reads/reads.h"
 #include "replica/shard.h"
 #include "server/executor.h"
 #include "server/request/needs.h"
@@ -109,6 +110,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     keyspace_->parts().defer_reads(deferred && (outer_ == nullptr || shard_->undo().is_begun()));
   };
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
+    if (stands_in()) throw AskPrimary{};
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
     if (shard_->serves() && erases()) {
       client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
@@ -146,8 +148,25 @@ Object* CommandContext::find_read(DbId db, const KeyRef& key) {
   ++client.front.stats().keyspace_hits;
   if (ignores_reads(options_.memory_policy)) return object;
   object->set_used();
-  if (!client.settings.no_touch) keyspace_->use_clock().note_use(*object);
+  if (client.settings.no_touch) return object;
+  if (shard_->serves()) [[likely]] {
+    keyspace_->use_clock().note_use(*object);
+  } else {
+    note_use_at_replica(db, *object);
+  }
   return object;
+}
+
+void CommandContext::note_use_at_replica(DbId db, Object& object) {
+  const uint32_t before = object.access();
+  keyspace_->use_clock().note_use(object);
+  if (object.access() != before && options_.memory_policy != EvictionPolicy::kNone) {
+    shard_->reads().note_use(db, object);
+  }
+}
+
+bool CommandContext::stands_in() const {
+  return shard_ != nullptr && !shard_->serves() && origin.needs_newest();
 }
 
 void CommandContext::need_values(std::span<const Object* const> found) const {

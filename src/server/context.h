@@ -13,7 +13,8 @@
 // read when it is needed; if it can't be, ValueUnreadable ends the command with an error.
 //
 // On a backup (READONLY) a command reads what is applied there and changes nothing: what has
-// expired is absent, and the primary's to erase.
+// expired is absent, and the primary's to erase. One that stands in for the primary leaves such a
+// key to that, because their clocks may differ.
 #pragma once
 
 #include <cstdint>
@@ -61,6 +62,8 @@ class CallOrigin {
   bool replays = false;  // It has been run before, and shown to monitors then.
   // A script that reaches for another slot may begin anew as such a request.
   virtual bool may_span_shards() const { return false; }
+  // A replica that answers it must give what the primary would.
+  virtual bool needs_newest() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
 
@@ -131,6 +134,8 @@ class CommandContext : public Call {
   bool starts_over() const { return restart_ != Restart::kNone; }
   // The command is part of a request over shards, and is lent the keys of others that it looks for.
   bool borrows() const { return origin.looked_for != nullptr; }
+  // The command runs at a replica, in place of the primary.
+  bool stands_in() const;
   bool waits() const { return waits_; }
   // The request's steps, which begin anew with each of its commands.
   StepBudget& steps() const {
@@ -192,8 +197,6 @@ class CommandContext : public Call {
   void erase(const KeyRef& key) { emit(Effect::erase(db_, key)); }
   void set_expiry(const KeyRef& key, int64_t at_ms) { emit(Effect::set_expiry(db_, key, at_ms)); }
   void emit(const Effect& effect);
-  // One without a key.
-  static void emit_on(Shard& shard, const Effect& effect) { shard.emit(effect); }
 
   // --- keyspace events ---
   // Tells subscribers what happened to a key, if they want events of this class. Called after the
@@ -236,6 +239,7 @@ class CommandContext : public Call {
  private:
   Object* find(DbId db, const KeyRef& key, bool with_value);
   void need_pages();
+  void note_use_at_replica(DbId db, Object& object);
   void publish_event(std::string_view event, DbId db, const KeyRef& key);
 
   const Options& options_;

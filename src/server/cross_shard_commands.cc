@@ -61,7 +61,8 @@ const Transaction* Session::queue_of(const Command& command) const {
 Route Session::widen(Route route, const Command& named, std::span<const std::string_view> args) {
   const Command* command = named.called(args);
   const bool has_spanned =
-      request.stage == NodeRequest::Stage::kReachesOut || request.over_shards != nullptr;
+      (request.stage == NodeRequest::Stage::kReachesOut && server_.shards().in_cluster()) ||
+      request.over_shards != nullptr;
   if (command == nullptr || queues(*command) || !(may_span_shards() || has_spanned)) return route;
   // A watch belongs to its connection, so no other shard can keep it.
   if (command->spec.name == "watch") return route;

@@ -225,6 +225,14 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
     context.start_over(CommandContext::Restart::kPrepared);
     return context.origin.preparation();
   };
+  const auto redirect = [&] {
+    // A script could catch the error. So it starts over, and the router then redirects it.
+    if (context.in_script() && (shards_.in_cluster() || context.stands_in())) {
+      context.start_over(CommandContext::Restart::kOverShards);
+    }
+    const Route route{.shard = &context.shard(), .slot = context.slot()};
+    return router_.moved(route, context.command, context.args);
+  };
   std::string error;
   try {
     throw;
@@ -233,14 +241,9 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   } catch (ValuesAreCold& cold) {
     return start_over().meet(std::move(cold));
   } catch (const ValueUnreadable&) {
-    error = errors::kUnreadable;
+    error = context.stands_in() ? redirect() : std::string(errors::kUnreadable);
   } catch (const AskPrimary&) {
-    const Route route{.shard = &context.shard(), .slot = context.slot()};
-    error = router_.moved(route, context.command, context.args);
-    // A script could catch the error. So it starts over, and the router then redirects it.
-    if (context.in_script() && shards_.in_cluster()) {
-      context.start_over(CommandContext::Restart::kOverShards);
-    }
+    error = redirect();
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
   } catch (const ValueTooLarge&) {
@@ -264,6 +267,9 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   if (command.has(kWrite) && outer.has_shard() &&
       outer.shard().entry_bytes() > Shard::kMaxEntryBytes) {
     reason = errors::kEntryFull;
+  } else if (!command.suits_replicas && outer.stands_in() && needs_data(command.flags, command)) {
+    outer.start_over(CommandContext::Restart::kOverShards);
+    reason = errors::kNotServed;
   } else if (shards_.in_cluster() && !(outer.origin.is_trial && command.on_all_keys()) &&
              router_.route_of_keys(outer.client.settings.db, command, args).slot ==
                  Route::kNoSlot &&

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/reactor/beacon.h"
+#include "replica/reads/reads.h"
 #include "server/commands/arguments.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/cross_shard/obstacles.h"
@@ -268,7 +269,7 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   // The router has let the script begin at this copy, even if that is a replica.
   const bool at_replica = !suspends() && context.slot() != Route::kNoSlot &&
                           route.shard == &context.shard() && !route.shard->serves() &&
-                          !route.shard->keyspace().hides(static_cast<SlotId>(route.slot));
+                          !route.shard->reads().lacks_slot(static_cast<SlotId>(route.slot));
   if (!(at_replica || is_at_node(route)) || (home != nullptr && home != route.shard)) {
     return advised("Script attempted to access a non local key in a cluster node");
   }

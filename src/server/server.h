@@ -144,6 +144,8 @@ class Server {
   // True when the command has to wait: this primary cannot be sure that it still is one.
   bool waits_for_lease(const Session& session, const Command& command, const Route& route,
                        size_t request_end);
+  // The session is unblocked when its input so far may read the shard, or has to go elsewhere.
+  void confirm_later(Shard& shard, const Session& session);
 
   // --- scripts (serving beside a long one: busy.cc) ---
   Scripting& scripting() { return scripting_; }
@@ -242,7 +244,7 @@ class Server {
   const Loading* loading_ = nullptr;
   bool failure_told_ = false;
   struct Unconfirmed {
-    Shard* shard;                    // that has no lease
+    Shard* shard;                    // that has no lease, or is a replica
     std::vector<uint64_t> sessions;  // that want to read it
   };
   std::vector<Unconfirmed> to_confirm_;  // of this turn

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/reads/reads.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
 #include "server/cross_shard/cross_shard.h"
@@ -26,31 +27,36 @@ bool Server::waits_for_lease(const Session& session, const Command& command, con
         session.is_confirmed(*shard, request_end)) {
       return false;
     }
-    auto found = std::ranges::find(to_confirm_, shard, &Unconfirmed::shard);
-    if (found == to_confirm_.end()) found = to_confirm_.insert(found, {shard, {}});
-    found->sessions.push_back(session.id());
+    confirm_later(*shard, session);
     return true;
   };
   if (route.shard != nullptr) return confirms(route.shard);
   return route.slot == Route::kNoSlot && std::ranges::count_if(shards_.all(), confirms) > 0;
 }
 
-// All that came in this turn are confirmed by one round of the shard's members. They go on when it
-// is answered, or when others have to answer them.
+void Server::confirm_later(Shard& shard, const Session& session) {
+  auto found = std::ranges::find(to_confirm_, &shard, &Unconfirmed::shard);
+  if (found == to_confirm_.end()) found = to_confirm_.insert(found, {&shard, {}});
+  found->sessions.push_back(session.id());
+}
+
+// All that came in this turn are confirmed together. They go on when that is done, or when others
+// have to answer them.
 void Server::confirm_reads() {
   for (const auto& [shard, waiting] : std::exchange(to_confirm_, {})) {
-    std::vector<std::pair<uint64_t, size_t>> asked;  // who, with how much
+    std::vector<std::pair<uint64_t, uint64_t>> asked;  // who, and how far its input had come
     for (const uint64_t id : waiting) {
-      if (const Session* one = session(id)) asked.emplace_back(id, one->query_buffer_bytes());
+      if (const Session* one = session(id)) asked.emplace_back(id, one->input_end());
     }
-    shard->confirm_read(lifetime_.guard([this, shard = shard, asked = std::move(asked)](bool ok) {
-      for (const auto& [id, bytes] : asked) {
-        Session* waits = session(id);
-        if (waits == nullptr || waits->block_reason() != BlockReason::kLease) continue;
-        if (ok) waits->read_confirmed(*shard, bytes);
-        waits->unblock();
-      }
-    }));
+    shard->reads().confirm(
+        lifetime_.guard([this, shard = shard, asked = std::move(asked)](bool ok) {
+          for (const auto& [id, end] : asked) {
+            Session* waits = session(id);
+            if (waits == nullptr || waits->block_reason() != BlockReason::kLease) continue;
+            if (ok) waits->read_confirmed(*shard, end);
+            waits->unblock();
+          }
+        }));
   }
 }
 

@@ -32,6 +32,16 @@ uint32_t Session::effective_flags(const Command& command) const {
   return command.flags | (runs_queue ? transaction_->flags() : 0);
 }
 
+int Session::next_database() const {
+  return in_multi && has_transaction() ? transaction_->database(settings.db) : settings.db;
+}
+
+// A gateway's connection begins in its client's database, and returns there after a transaction.
+bool Session::follows_its_client() const {
+  const bool greets = last_command != nullptr && last_command->full_name == "gateway|meet";
+  return of_gateway() && (greets || in_multi);
+}
+
 void Session::discard_transaction() {
   in_multi = multi_refused = false;
   if (!has_transaction()) return;
@@ -172,15 +182,19 @@ size_t Session::process(std::string_view input) {
   const size_t used = run_requests(input, &clock_ns);
   server_.admission().spent(clock_ns - read_ns);
   if (used < input.size()) input_waits();
-  confirmed_bytes_ -= std::min(confirmed_bytes_, used);
-  if (confirmed_bytes_ == 0) confirmed_.clear();
+  input_used_ += used;
   return used;
 }
 
-// More may have come since it was asked, behind which the answer does not stand.
-void Session::read_confirmed(const Shard& shard, size_t bytes) {
-  confirmed_.push_back(&shard);
-  confirmed_bytes_ = confirmed_bytes_ == 0 ? bytes : std::min(confirmed_bytes_, bytes);
+void Session::read_confirmed(const Shard& shard, uint64_t end) {
+  std::erase_if(confirmed_, [&shard](const Confirmed& each) { return each.shard == &shard; });
+  confirmed_.push_back({&shard, shard.commit_seq(), end});
+}
+
+bool Session::is_confirmed(const Shard& shard, size_t end) const {
+  const auto found = std::ranges::find(confirmed_, &shard, &Confirmed::shard);
+  return found != confirmed_.end() && input_used_ + end <= found->end &&
+         shard.commit_seq() >= found->applied;
 }
 
 void Session::take_tag(std::span<const std::string_view> args) {

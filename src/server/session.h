@@ -67,6 +67,8 @@ class Session final : public FrontClient, public CallOrigin {
     if (block_reason_ == BlockReason::kPause) unblock();
   }
   Greeting greeting() const override;
+  int next_database() const override;
+  bool follows_its_client() const override;
   // Rough bytes that this session costs.
   size_t memory() const { return sizeof(*this) + buffer_memory() + state_memory(); }
   size_t state_memory() const override;
@@ -85,6 +87,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool may_span_shards() const override;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
   bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
+  bool needs_newest() const override;
 
   // --- blocking ---
   bool blocked() const { return block_reason_ != BlockReason::kNone; }
@@ -133,12 +136,12 @@ class Session final : public FrontClient, public CallOrigin {
            std::ranges::find(refused_slots_, slot) != refused_slots_.end();
   }
 
-  // What has come so far, `bytes` of it, may read that shard without a lease.
-  void read_confirmed(const Shard& shard, size_t bytes);
+  // The bytes that the client has sent so far.
+  uint64_t input_end() const { return input_used_ + query_buffer_bytes(); }
+  // The input up to there may read that shard, although it has no lease or is a replica.
+  void read_confirmed(const Shard& shard, uint64_t end);
   // So the requests before that place of the buffer may read it.
-  bool is_confirmed(const Shard& shard, size_t end) const {
-    return end <= confirmed_bytes_ && std::ranges::find(confirmed_, &shard) != confirmed_.end();
-  }
+  bool is_confirmed(const Shard& shard, size_t end) const;
 
   void close_now(std::string_view reason) override;
   void prefetch(int pass, std::string_view input) override;
@@ -194,8 +197,12 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_held_back(const Route& route) const;
   BlockReason wait_for_room(const Command& command, std::span<const std::string_view> args,
                             const Route& route);
+  bool suits_replica(const Command& command, const Route& route) const;
+  bool waits_for_read_index(const Command& command, const Route& route, size_t end);
+  bool replica_answers(const Command& command, const ParsedRequest& parsed, const Route& route);
   std::string refusal(const Command& command, std::span<const std::string_view> args,
-                      const Route& route, const WriteTag& number, Lock lock);
+                      const Route& route, const WriteTag& number, Lock lock,
+                      bool stands_in = false);
   std::string_view lack_of_room(const Command& command, const Route& route, const WriteTag& number);
   bool may_be_elsewhere(const Command& command, const Route& route, const WriteTag& number) const;
   std::string not_served(const Command& command, std::span<const std::string_view> args,
@@ -248,10 +255,15 @@ class Session final : public FrontClient, public CallOrigin {
   std::vector<int> refused_slots_;   // of the input that is being run
   std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
 
-  std::vector<const Shard*> confirmed_;  // see read_confirmed()
-  size_t confirmed_bytes_ = 0;           // of the buffer
-  Shard* full_log_ = nullptr;            // that the next request waits for
-  int moves_awaited_ = 0;                // looks at who serves the next request, in vain
+  struct Confirmed {
+    const Shard* shard;
+    Seq applied;   // there at the time; a reload goes back behind it
+    uint64_t end;  // as input_end()
+  };
+  uint64_t input_used_ = 0;
+  std::vector<Confirmed> confirmed_;  // see read_confirmed()
+  Shard* full_log_ = nullptr;         // that the next request waits for
+  int moves_awaited_ = 0;             // looks at who serves the next request, in vain
 };
 
 // For the few handlers that block their client, or keep something in its session.

@@ -30,6 +30,11 @@ class UseClock {
   // What an object gets that is used now, having had `access`.
   uint32_t used(uint32_t access) { return counting_.on ? counted(access) : seconds_; }
   void note_use(Object& object) { object.set_access(used(object.access())); }
+  // Another copy of the object has been used, and has that counter now.
+  void note_use_elsewhere(Object& object, uint8_t counter) const {
+    const uint8_t higher = std::max(counter, frequency(object.access()));
+    object.set_access(counting_.on ? with_frequency(higher) : seconds_);
+  }
   // What an object gets that was used so long ago, or has that counter.
   uint32_t idle_for(uint32_t seconds) const { return seconds_ - std::min(seconds, seconds_); }
   uint32_t with_frequency(uint8_t counter) const { return kCounted | minutes() << 8 | counter; }

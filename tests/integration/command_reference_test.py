@@ -37,7 +37,7 @@ VARYING = {
 }
 # The replies of these commands vary as a whole. The rest of an example uses the real one.
 VARYING_REPLIES = ("SHARD MOVE ", "SHARD MERGE ", "WAL OPEN", "VOLUME OPEN", "DEBUG COOL",
-                   "SENTINEL GET-MASTER", "SENTINEL MYID", "GATEWAY MEET")
+                   "SENTINEL GET-", "SENTINEL MYID", "GATEWAY MEET")
 
 
 def split_at(mark, text):

@@ -53,11 +53,24 @@ def test_a_change_is_announced(shape):
         check_equal(ask(named, *ADDRESS[:2], "another"), None)
         with Client(others[0]) as listener:
             listener("SUBSCRIBE", "+switch-master")
+            listener("SUBSCRIBE", "+sdown")
             ask(others[1], "PUBLISH", "+switch-master", "from a client")
-            check_equal(listener.read()[-1], b"from a client")
+            ask(others[1], "PUBLISH", "+sdown", "from a client")
+            check_equal(listener.read()[1], b"+sdown", "only a gateway announces a switch")
             servers[named].kill()
             check_equal(listener.read()[-1].decode(),
                         f"mymaster 127.0.0.1 {named} 127.0.0.1 {named_by_all(others)}")
+
+
+def test_patterns_hear_of_a_change_too():
+    with group() as servers:
+        named = named_by_all(servers)
+        with Client(next(port for port in servers if port != named)) as listener:
+            listener("PSUBSCRIBE", "*")
+            wait_for("the others",
+                     lambda: len(ask(named, "SENTINEL", "SENTINELS", "mymaster")) == 2)
+            servers[named].stop()
+            check_equal(listener.read()[:3], [b"pmessage", b"*", b"+switch-master"])
 
 
 @pytest.mark.parametrize("shape", [group, cluster])

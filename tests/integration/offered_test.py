@@ -363,7 +363,7 @@ MASKS = [
     ("BGSAVE", ".*Background sav.*", "whether the last one has ended"),
     ("ACL GENPASS.*", "[0-9a-f]+", "random"),
     ("INFO .*", r"^(cmdstat|errorstat|latency_percentiles_usec)_.*\n?", "what others asked for"),
-    ("INFO .*", r"^(gateway_\w+):.*\n?", "what only gateways have"),
+    ("INFO .*", r"^(gateway_\w+|sentinel_port|read_port):.*\n?", "what only gateways have"),
     ("INFO .*", r"^(replies_held|writes_paused|(undone|cross_shard)_\w+):.*\n?",
      "what only nodes have"),
     ("INFO .*", r"(?<=^holdfast_role:).*", "its own role"),

@@ -6,7 +6,7 @@ import re
 import subprocess
 import tempfile
 
-from fixtures.harness import BINARY, Client, ReplyError, Server, check, check_equal, main
+from fixtures.harness import BINARY, Client, Server, check, check_equal, main
 from fixtures.partners import PARTNERS, REDIS, VALKEY
 
 # Values other than the defaults, which the servers write to their files in their own way.
@@ -125,16 +125,25 @@ def test_comments_in_an_acl_file():
             check_equal(ours.client()("ACL", "USERS"), Client(theirs.port)("ACL", "USERS"))
 
 
-def test_a_user_restricted_to_some_databases_is_refused():
+def test_a_user_is_confined_to_databases_as_in_valkey():
+    commands = [line.split() for line in """
+        GET k; SELECT 0; SELECT 99; SELECT 01; DBSIZE; WATCH k; PING; EVAL return(1) 0; FLUSHALL;
+        SWAPDB 1 2; SWAPDB 1 0; SWAPDB 1 00; MULTI; SELECT 1; SET k 1; SELECT 2; EXEC; SELECT 1;
+        MULTI; SELECT 0; EXEC; MOVE k 0; MOVE k 00; COPY k c DB 0; COPY k c DB 2; MOVE k 2;
+        SELECT 3; GET k; SET k 1; SELECT 1; FLUSHDB; EVAL return(redis.acl_check_cmd('select',0)) 0
+    """.split(";")]
     with VALKEY.server() as theirs, Server() as ours:
-        there, here = Client(theirs.port), ours.client()
-        for rules in ["db=0,1"], ["resetdbs"], ["(db=1 +get)"]:
-            there("ACL", "SETUSER", "app", "reset", *rules)
-            done = holdfast_check(there("ACL", "LIST")[0].decode() + "\n")
-            answer, = here.pipeline([("ACL", "SETUSER", "app", *rules)])
-            check(done.returncode == 78 and isinstance(answer, ReplyError), f"{rules} was taken")
-            for error in done.stderr, str(answer):
-                check("cannot restrict a user to some databases" in error, error)
+        told = []
+        for c in Client(theirs.port), ours.client():
+            c("ACL", "SETUSER", "app", *"on nopass ~* +@all db=2,1".split(), "(+@all %R~* db=3)")
+            listed = c("ACL", "LIST")[0]
+            c("AUTH", "app", "any")
+            told.append([listed, *map(str, c.pipeline(commands))])
+            check("database" in c.error("EVAL", "return redis.call('select', 0)", 0), "in a script")
+        for words, there, here in zip([["ACL", "LIST"], *commands], *told):
+            check_equal(here, there, " ".join(words))
+        done = holdfast_check(told[0][0].decode() + "\n")
+        check_equal(done.returncode, 0, done.stderr)
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ from console_test import Page
 from fixtures.certificates import Authority
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
-from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from fixtures.http_port import served
 from fixtures.machines import machine
 
@@ -56,7 +56,7 @@ INDIRECT = [
 REFUSAL = re.compile(
     rb"-.*(NOPERM|ACL|MOVED|CROSSSLOT|CLUSTERDOWN|not possible|not allowed|TRACE takes|"
     rb"previous errors|unknown (sub)?command|wrong number of arguments|keeps no data|"
-    rb"spans all shards|When using MIGRATE KEYS)")
+    rb"spans all shards|When using MIGRATE KEYS|READONLY|from read-only scripts)")
 
 Form = collections.namedtuple("Form", "name words kind flags categories")
 
@@ -256,7 +256,7 @@ def test_a_single_server():
 
 def test_a_group():
     with mock.patch("fixtures.group.Client", administrator), \
-            Group(*OF_NODES, gateway_ports=True) as group:
+            Group(*OF_NODES, sentinels=True) as group:
         primary, nodes = group.primary(90), list(group.ports.values())
         for node in group.ports.keys() - {primary}:
             wait_for("all members", lambda n=node: group.caught_up(primary, n))
@@ -265,7 +265,9 @@ def test_a_group():
                 guarded(lone.port, nodes) as forms:
             doors = {"the primary": group.ports[primary], "a replica": group.ports[primary % 3 + 1],
                      "a member's gateway": group.gateways[primary],
-                     "a gateway without the secret": lone.port}
+                     "a gateway without the secret": lone.port,
+                     "a gateway's read port": group.read_ports[primary % 3 + 1],
+                     "a gateway's Sentinel port": group.sentinels[primary]}
             check_doors(doors, forms, nodes, ["local", "shared"])
 
 
@@ -281,6 +283,53 @@ def test_a_cluster():
             doors = {"the coordinator": ports["c1"], "one node": nodes[0], "the other": nodes[1],
                      "a node's gateway": ports["g@s1"], "a lone gateway": ports["g1"]}
             check_doors(doors, forms, nodes, ["local", "shared"])
+
+
+def check_confined(port, forms, user):
+    """The user has database 1. It tries each command in database 0, where its connection begins,
+    and from its own database those that name another."""
+    def on_theirs(form):
+        return [THEIRS[form.kind] if word.startswith(KEY) else word for word in form.words]
+
+    connect, login = functools.partial(tcp, port), ["AUTH", user, "pw"]
+    of_data = [form for form in forms
+               if ({"@read", "@write", "@keyspace"} & set(form.categories) or
+                   form.name.startswith(("feed|", "oplog", "sync", "psync", "monitor"))) and
+               not form.name.startswith(("wal|", "volume|", "swapdb")) and "|help" not in form.name]
+    faults = []
+    for (way, wrap), greeting in itertools.product(WAYS.items(), [[], [AS_GATEWAY]]):
+        commands = [each for form in of_data for each in [["PING"], *wrap(on_theirs(form))]]
+        _, *answers, _ = talk(connect, [login, *greeting, *commands]).split(b"+PONG\r\n")
+        check_equal(len(answers), len(of_data), f"answers {way}")
+        faults += [(way, form.words, answer[:200]) for form, answer in zip(of_data, answers)
+                   if not REFUSAL.search(answer)]
+    for words in (["SELECT", 0], ["SWAPDB", 1, 0], ["MOVE", "k", 0], ["COPY", "k", "c", "DB", 0],
+                  ["FLUSHALL"], ["FT.SEARCH", "i", "*"]):
+        for way, wrap in WAYS.items():
+            answer = talk(connect, [login, ["SELECT", 1], ["SET", "k", 1], *wrap(words)])
+            if b"classified" in answer or not re.search(rb"-(NOPERM|ERR|EXECABORT)", answer):
+                faults.append((way, words, answer[:200]))
+    check(not faults, f"as {user}:\n" + "\n".join(map(str, faults)))
+    with Client(port) as c:
+        c(*login)
+        check_equal(c.pipeline([["MULTI"], ["SELECT", 1], ["INCR", user], ["EXEC"]])[-1][0], "OK")
+        check(int(c("GET", user)) > 0, "its own database")
+
+
+def test_a_user_is_confined_to_its_databases():
+    rules = ["on", ">pw", "~*", "+@all", "db=1"]
+    gateway, = free_ports(1)
+    with served(*SETTINGS, f"gateway.port={gateway}") as (server, http), \
+            guarded(server.port, [server.port]) as forms:
+        ask_each([server.port], ["ACL", "SETUSER", "local-db", *rules])
+        ask_each([gateway], ["ACL", "SETUSER", "shared-db", *rules])
+        for port, user in (server.port, "local-db"), (gateway, "shared-db"):
+            check_confined(port, forms, user)
+        with Client(gateway) as c:
+            c("AUTH", "local-db", "pw")
+            check(all("database" in c.error(*words) for words in [("SELECT", 2), ("GET", "k")]), "")
+            check_equal([c("SELECT", 1), c("GET", "k")], ["OK", b"1"])
+        check("NOPERM" in Page(http).log_in("local-db", "pw").try_run(f"GET {HIDDEN[0]}")[1], "")
 
 
 def test_a_server_of_several_processes():

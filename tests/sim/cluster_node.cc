@@ -136,6 +136,7 @@ void ClusterNode::count_process() {
   if (keeps_data()) {
     marks_["over shards: shared commits"] +=
         process_->keeper->server().stats().cross_shard_shared_requests;
+    marks_["reads at replicas"] += process_->keeper->server().stats().replica_reads;
     marks_["replies held for a commit"] += process_->keeper->server().stats().replies_held;
   }
 }

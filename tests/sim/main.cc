@@ -81,6 +81,7 @@ const std::vector<std::string> kMarks = {
     "blows at Settled",
     "pairs cut",
     "primaries at rest",
+    "reads at replicas",
     "trials: balance",
     "trials: bursts",
     "trials: copies of large values",

@@ -37,6 +37,7 @@ Story::Story(uint64_t seed) {
   transactions = coordinated() && !trials && random.one_in(3);
   mixtures = shape != Shape::kSingle && random.one_in(10);
   compacts = random.one_in(4);
+  nearest = (shape == Shape::kGroup || shape == Shape::kCluster) && random.one_in(2);
   if (mixtures) {
     transactions = coordinated();
     parts = true;
@@ -64,6 +65,7 @@ std::string Story::words() const {
   if (priorities) text += " priorities";
   if (search) text += " search";
   if (compacts) text += " compacts";
+  if (nearest) text += " nearest";
   if (transactions) text += " transactions";
   if (mixtures) text += " mixtures";
   return text;

@@ -42,6 +42,7 @@ struct Story {
   bool parts = false;          // Values of a few elements are kept in parts, by most nodes.
   bool search = false;         // An application writes documents and searches them.
   bool compacts = false;       // Keys, members and tables move in memory all the time.
+  bool nearest = false;        // Gateways send reads to the nearest copy.
   // Clients use keys of several shards at once, and faults are aimed at the steps between those.
   // Such a story is short and has little else, so that thousands can be run.
   bool transactions = false;

@@ -139,6 +139,15 @@ class RandomMessages {
          coin() ? 0 : number()};
   }
   void fill(CommitIs& b) { b = {position(), static_cast<CommitIs::Kind>(random_.below(4))}; }
+  void fill(ReadIndex& b) { b = {number()}; }
+  void fill(ReadIndexIs& b) { b = {number(), number(), static_cast<int64_t>(number() >> 1)}; }
+  void fill(KeysUsed& b) {
+    b.keys.resize(random_.below(5));
+    for (KeysUsed::Key& key : b.keys) {
+      key = {static_cast<DbId>(random_.below(kDbCount)), static_cast<uint8_t>(number()),
+             std::string(random_.below(20), 'k')};
+    }
+  }
   void fill(Evict& b) { b = {number(), number()}; }
   void fill(TransactionStep& b) { b.step = bytes(); }
   void fill(Weights& b) {
@@ -285,6 +294,12 @@ class MessageText {
         b.identity);
   }
   void show(const CommitIs& b) { add(b.at, static_cast<uint64_t>(b.kind)); }
+  void show(const ReadIndex& b) { add(b.number); }
+  void show(const ReadIndexIs& b) { add(b.number, b.index, static_cast<uint64_t>(b.wall_ms)); }
+  void show(const KeysUsed& b) {
+    for (const KeysUsed::Key& key : b.keys)
+      add(uint64_t{key.db}, uint64_t{key.frequency}, key.name);
+  }
   void show(const Evict& b) { add(b.keys, b.room); }
   void show(const TransactionStep& b) { add(b.step); }
   void show(const Weights& b) {

@@ -138,7 +138,9 @@ NodeFile data_node_file(const Deployment& all, const Site& site) {
   }
   file.text += '\n';
   file.add("gateway.port", Deployment::kGatewayPort);
+  file.add("gateway.read_port", Deployment::kReadPort);
   if (all.cluster) file.add("gateway.standalone", "yes");
+  file.add("sentinel.port", Deployment::kSentinelPort);
   if (named) file.add("sentinel.announce", endpoint_yaml(site, Deployment::kGatewayPort));
   file.text += '\n';
   file.add("search.approximate_vectors", "yes");

@@ -21,7 +21,7 @@ bool is_ip_address(const std::string& host);
 using FileSet = std::map<std::string, std::string>;
 
 struct Deployment {
-  static constexpr uint16_t kGatewayPort = 6379;
+  static constexpr uint16_t kGatewayPort = 6379, kReadPort = 6381, kSentinelPort = 26379;
 
   struct Site {
     uint32_t number = 0;  // from 1

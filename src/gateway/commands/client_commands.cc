@@ -104,6 +104,7 @@ void Gateway::answer_question(CommandArgs words, const OtherGateways::Reply& rep
     }
   }
   if (what == "sentinel") sentinel_.heard(words.subspan(1));
+  if (what == "sentinel-lost") sentinel_.heard_of_lost(words.subspan(1));
   if (what == "info") return reply(own_info({"clients", "stats"}));
   if (what == "script-flush") scripts_.clear();
   if (what == "script-show" && words.size() == 2) {

@@ -98,8 +98,11 @@ Async<> change_tracking(GatewaySession& session, ClientRequest& request) {
   co_await confirm_when_listening(session);
 }
 
-// Reads always go to primaries.
-Async<> read_primaries(GatewaySession& session, ClientRequest&) { co_return session.replies.ok(); }
+// READONLY and READWRITE.
+Async<> choose_copies(GatewaySession& session, ClientRequest& request) {
+  session.settings.reads_backups = request.command->spec.name == "readonly";
+  co_return session.replies.ok();
+}
 
 constexpr PlanRow kConnectionPlans[] = {
     {"quit", runs_alone(nullptr)},
@@ -110,8 +113,8 @@ constexpr PlanRow kConnectionPlans[] = {
     {"client|setinfo", for_discovery(runs_here(nullptr))},
     {"client|setname", for_discovery(runs_here(nullptr))},
     {"select", as(Trait::kSelect, with(runs_alone(select_database), &CommandPlan::needs_shape))},
-    {"readonly", runs_here(read_primaries)},
-    {"readwrite", runs_here(read_primaries)},
+    {"readonly", runs_here(choose_copies)},
+    {"readwrite", runs_here(choose_copies)},
     {"monitor", or_queued(runs_alone(monitor_nodes))},
     {"client|tracking", as(Trait::kChangesTracking, runs_alone(change_tracking))},
     {"client|caching", as(Trait::kChangesTracking, runs_here(nullptr))},

@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 
+#include "base/net/net.h"
 #include "gateway/command_plan.h"
 
 namespace holdfast {
@@ -67,6 +68,13 @@ void plan_pop(const Command& command, CommandPlan& plan);
 // Whether the request is a SENTINEL by which a client that wants data tests the kind of server.
 // REQUIRES: the session's last command is still the one before the request.
 bool probes_for_sentinel(GatewaySession& session, const ClientRequest& request);
+
+// Whether a Sentinel has the command, or the subcommand that the arguments name.
+bool is_of_sentinels(const Command& command, CommandArgs args);
+// The master and its replicas are known once this has ended.
+Async<> settle_sentinel(GatewaySession& session);
+// A gateway that knows no address of its own is reached where the client has reached it.
+Address shown_address(const GatewaySession& session, const Address& address);
 
 // Sends a request over several shards together with those that follow it in a pipeline.
 bool may_gather(GatewaySession& session, const ClientRequest& request);

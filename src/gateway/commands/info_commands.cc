@@ -1,4 +1,5 @@
-// INFO and ROLE, in which a gateway poses as one server. gateway_info.cc has the text.
+// INFO and ROLE, in which a gateway poses as a server, a replica or a Sentinel. gateway_info.cc has
+// the text.
 #include <algorithm>
 
 #include "gateway/commands/families.h"
@@ -12,8 +13,10 @@ namespace {
 Async<> gateway_info(GatewaySession& session, ClientRequest& request) {
   const std::vector<std::string> sections(request.args.begin() + 1, request.args.end());
   const MetricSheet asked(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
-  const auto wants = [&asked](std::initializer_list<std::string_view> titles) {
-    return std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });
+  if (session.port != GatewayPort::kData) co_await settle_sentinel(session);
+  const auto wants = [&](std::initializer_list<std::string_view> titles) {
+    return session.port != GatewayPort::kSentinel &&
+           std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });
   };
   const bool of_others = wants({"Clients", "Stats"});
   const bool of_nodes = wants({"Health", "Memory", "Persistence", "Stats", "Keyspace", "Gateway"});
@@ -21,7 +24,8 @@ Async<> gateway_info(GatewaySession& session, ClientRequest& request) {
   OtherGateways::Answers others;
   if (of_others) others = co_await session.ask_gateways(question);
   const auto reply = [&session, sections, others](std::span<const std::string_view> answers) {
-    return text_reply(session.gateway.info_text(sections, answers, others), session.protocol());
+    return text_reply(session.gateway.info_text(session, sections, answers, others),
+                      session.protocol());
   };
   if (!of_nodes) co_return session.replies.as_told(reply({}));
   session.forwarder.send_to_all(encode_command({"INFO"}), {.writes = false}, nullptr, true).merge =
@@ -29,11 +33,27 @@ Async<> gateway_info(GatewaySession& session, ClientRequest& request) {
 }
 
 Async<> gateway_role(GatewaySession& session, ClientRequest&) {
-  co_return session.replies.answer([](ReplyWriter& reply) {
-    reply.array(3);
-    reply.bulk("master");
-    reply.integer(0);
-    reply.array(0);
+  if (session.port == GatewayPort::kRead) co_await settle_sentinel(session);
+  session.replies.answer([&session](ReplyWriter& reply) {
+    if (session.port == GatewayPort::kSentinel) {
+      reply.array(2);
+      reply.bulk("sentinel");
+      reply.array(1);
+      reply.bulk(session.nodes.options().sentinel_name);
+    } else if (session.port == GatewayPort::kRead) {
+      const Address master = shown_address(session, session.gateway.sentinel().named().address);
+      reply.array(5);
+      reply.bulk("slave");
+      reply.bulk(master.host);
+      reply.integer(master.port);
+      reply.bulk("connected");
+      reply.integer(0);
+    } else {
+      reply.array(3);
+      reply.bulk("master");
+      reply.integer(0);
+      reply.array(0);
+    }
   });
 }
 

@@ -1,27 +1,38 @@
 // SENTINEL: the questions that client libraries ask a Redis Sentinel. sentinel.h says which gateway
 // is named, and why.
+#include <algorithm>
+
 #include "gateway/commands/families.h"
 #include "gateway/gateway.h"
+#include "store/glob.h"
 
 namespace holdfast {
 namespace {
 
 using Fields = std::vector<std::pair<std::string_view, std::string>>;
 
-// A gateway that knows no address of its own is reached where the client has reached it.
-Address shown_address(const GatewaySession& session, const Address& address) {
-  const bool is_known = !address.host.empty() && !listens_everywhere(address.host);
-  return is_known ? address : Address::tcp(session.conn().local().host, address.port);
+using Instance = SentinelView::Instance;
+
+// The data ports answer as in 0.2.0, so they list no gateway that is down.
+bool is_sentinel_port(const GatewaySession& session) {
+  return session.port == GatewayPort::kSentinel;
 }
 
-Fields fields_of(const GatewaySession& session, const Sentinel::Peer& peer, std::string_view name,
-                 std::string_view flags) {
-  const Address address = shown_address(session, peer.address);
-  return {{"name", std::string(name)},
+std::vector<Instance> sentinels_for(const GatewaySession& session) {
+  const Sentinel& sentinel = session.gateway.sentinel();
+  return is_sentinel_port(session) ? sentinel.view().sentinels : sentinel.others();
+}
+
+Fields fields_of(const GatewaySession& session, const Instance& instance, std::string_view name,
+                 std::string flags) {
+  const Address address = shown_address(session, instance.address);
+  if (instance.is_down)
+    flags = (flags == "master" ? "s_down,o_down," : "s_down,") + flags + ",disconnected";
+  return {{"name", name.empty() ? address.to_string() : std::string(name)},
           {"ip", address.host},
           {"port", std::to_string(address.port)},
-          {"runid", peer.run_id},
-          {"flags", std::string(flags)}};
+          {"runid", instance.run_id},
+          {"flags", flags}};
 }
 
 void reply_fields(ReplyWriter& reply, const Fields& fields) {
@@ -33,13 +44,15 @@ void reply_fields(ReplyWriter& reply, const Fields& fields) {
 }
 
 void reply_master(GatewaySession& session, ReplyWriter& reply) {
-  const Sentinel& sentinel = session.gateway.sentinel();
-  Fields fields =
-      fields_of(session, sentinel.named(), session.nodes.options().sentinel_name, "master");
-  fields.insert(fields.end(), {{"role-reported", "master"},
-                               {"num-slaves", "0"},
-                               {"num-other-sentinels", std::to_string(sentinel.others().size())},
-                               {"quorum", "1"}});
+  const SentinelView& view = session.gateway.sentinel().view();
+  Instance master = view.master;
+  master.is_down = master.is_down && is_sentinel_port(session);
+  Fields fields = fields_of(session, master, session.nodes.options().sentinel_name, "master");
+  fields.insert(fields.end(),
+                {{"role-reported", "master"},
+                 {"num-slaves", std::to_string(view.replicas.size())},
+                 {"num-other-sentinels", std::to_string(sentinels_for(session).size())},
+                 {"quorum", "1"}});
   reply_fields(reply, fields);
 }
 
@@ -48,22 +61,39 @@ void reply_masters(GatewaySession& session, ReplyWriter& reply) {
   reply_master(session, reply);
 }
 
+// A gateway that has not yet seen a healthy one knows no master, so its client asks another.
 void reply_address(GatewaySession& session, ReplyWriter& reply) {
-  const Address address = shown_address(session, session.gateway.sentinel().named().address);
+  const Sentinel::Peer& named = session.gateway.sentinel().named();
+  if (is_sentinel_port(session) && !named.may_be_named()) return reply.null_array();
+  const Address address = shown_address(session, named.address);
   reply.array(2);
   reply.bulk(address.host);
   reply.bulk(std::to_string(address.port));
 }
 
 void reply_sentinels(GatewaySession& session, ReplyWriter& reply) {
-  const std::vector<Sentinel::Peer> others = session.gateway.sentinel().others();
+  const std::vector<Instance> others = sentinels_for(session);
   reply.array(others.size());
-  for (const Sentinel::Peer& other : others) {
+  for (const Instance& other : others) {
     reply_fields(reply, fields_of(session, other, other.run_id, "sentinel"));
   }
 }
 
-void reply_replicas(GatewaySession&, ReplyWriter& reply) { reply.array(0); }
+void reply_replicas(GatewaySession& session, ReplyWriter& reply) {
+  const SentinelView& view = session.gateway.sentinel().view();
+  const Address master = shown_address(session, view.master.address);
+  reply.array(view.replicas.size());
+  for (const Instance& replica : view.replicas) {
+    Fields fields = fields_of(session, replica, {}, "slave");
+    fields.insert(fields.end(), {{"role-reported", "slave"},
+                                 {"master-link-status", replica.is_down ? "err" : "ok"},
+                                 {"master-host", master.host},
+                                 {"master-port", std::to_string(master.port)},
+                                 {"slave-priority", "0"},
+                                 {"slave-repl-offset", "0"}});
+    reply_fields(reply, fields);
+  }
+}
 
 void reply_quorum(GatewaySession& session, ReplyWriter& reply) {
   if (session.gateway.sentinel().is_healthy())
@@ -80,14 +110,24 @@ Async<> sentinel(GatewaySession& session, ClientRequest& request) {
     if (Reply == reply_address) co_return session.replies.as_told(null_array(session.protocol()));
     co_return session.replies.error("ERR No such master with that name");
   }
-  Sentinel& sentinel = session.gateway.sentinel();
-  sentinel.activate();
-  co_await session.steps.until([&sentinel] { return sentinel.is_settled(); });
+  co_await settle_sentinel(session);
   session.replies.answer([&session](ReplyWriter& reply) { Reply(session, reply); });
   session.front.stats().calls.ran(*request.command, 0);
 }
 
+Async<> sentinel_reset(GatewaySession& session, ClientRequest& request) {
+  const bool permitted = co_await session.permitted(request);
+  if (!permitted) co_return;
+  const bool matches = glob_match(request.args[2], session.nodes.options().sentinel_name);
+  if (matches) session.gateway.sentinel().forget_lost();
+  session.replies.answer([matches](ReplyWriter& reply) { reply.integer(matches ? 1 : 0); });
+}
+
 constexpr PlanRow kSentinelPlans[] = {
+    {"sentinel|get-primary-addr-by-name", for_discovery(runs_here(sentinel<reply_address>))},
+    {"sentinel|primary", for_discovery(runs_here(sentinel<reply_master>))},
+    {"sentinel|primaries", for_discovery(runs_here(sentinel<reply_masters>))},
+    {"sentinel|reset", runs_alone(sentinel_reset)},
     {"sentinel|get-master-addr-by-name", for_discovery(runs_here(sentinel<reply_address>))},
     {"sentinel|master", for_discovery(runs_here(sentinel<reply_master>))},
     {"sentinel|masters", for_discovery(runs_here(sentinel<reply_masters>))},
@@ -105,6 +145,28 @@ bool may_run_info(GatewaySession& session) {
 }
 
 }  // namespace
+
+Address shown_address(const GatewaySession& session, const Address& address) {
+  const bool is_known = !address.host.empty() && !listens_everywhere(address.host);
+  return is_known ? address : Address::tcp(session.conn().local().host, address.port);
+}
+
+Async<> settle_sentinel(GatewaySession& session) {
+  Sentinel& sentinel = session.gateway.sentinel();
+  sentinel.activate();
+  co_await session.steps.until([&sentinel] { return sentinel.is_settled(); });
+}
+
+bool is_of_sentinels(const Command& command, CommandArgs args) {
+  constexpr std::string_view kNames[] = {
+      "acl|whoami",     "auth",  "client|getname", "client|id", "client|info", "client|setinfo",
+      "client|setname", "hello", "info",           "ping",      "psubscribe",  "punsubscribe",
+      "quit",           "reset", "role",           "sentinel",  "subscribe",   "unsubscribe"};
+  const auto has = [&kNames](const Command* each) {
+    return each != nullptr && std::ranges::count(kNames, each->full_name) > 0;
+  };
+  return has(&command) || has(command.called(args));
+}
 
 // StackExchange.Redis sends SENTINEL MASTERS to every server, right after CONFIG GET. Unless that
 // fails, or INFO corrects it, the library takes the server for a Sentinel and writes nothing there.

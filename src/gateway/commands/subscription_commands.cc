@@ -1,5 +1,5 @@
-// SUBSCRIBE and its kin. The Subscriber listens at the nodes. A client that has not logged in gets
-// only what the gateway itself announces as a Sentinel.
+// SUBSCRIBE and its kin. The Subscriber listens at the nodes. A client that has not logged in, or
+// is at sentinel.port, gets only what the gateway itself announces as a Sentinel.
 #include <algorithm>
 
 #include "gateway/commands/families.h"
@@ -46,7 +46,7 @@ Async<> subscribe(GatewaySession& session, ClientRequest& request) {
   }
   if (std::ranges::any_of(names, Sentinel::has_channel)) session.gateway.sentinel().activate();
   bool listens = true;
-  if (!session.front.access().needs_auth(session)) {
+  if (!session.front.access().needs_auth(session) && session.port != GatewayPort::kSentinel) {
     listens = co_await listen_at_nodes(session, kind, names);
   }
   if (listens) {

@@ -302,6 +302,7 @@ void Backend::write_greeting() {
     add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
   }
   if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
+  if (options_.reads_replicas) add({"GATEWAY", "READS"}, Greeting::kOptional);
   nonce_ = std::to_string(++context_.nonce);
   greeting_ += context_.deployment.request(nonce_);
   greetings_.insert(greetings_.begin(), Greeting::kMeet);
@@ -575,7 +576,7 @@ void Backend::fail_all(std::string_view refusal) {
   const std::string answer = std::string(refusal) + "\r\n";
   const std::string stranger(context_.deployment.refusal());
   const std::string line =
-      "CLUSTERDOWN node " + address_ +
+      std::string(kUnreachableNode) + address_ +
       (refusal.empty() ? ": it cannot be reached" : ": the node refuses this gateway") +
       (stranger.empty() ? "" : "; " + stranger);
   // What may have ended the node: scripts, if any was there.

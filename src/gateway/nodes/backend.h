@@ -35,6 +35,9 @@ namespace holdfast {
 
 class Backend;
 
+// The gateway's own refusal begins so, if it has no connection to a node.
+inline constexpr std::string_view kUnreachableNode = "CLUSTERDOWN node ";
+
 std::string encode_command(std::initializer_list<std::string_view> words);
 // The text of an error reply, without "-" and line end; empty for any other reply.
 inline std::string_view error_in(std::string_view reply) {
@@ -47,10 +50,11 @@ struct GatewayStats {
   Counter retries = 0;    // commands sent again
   Counter moved = 0;      // of these: the slot was elsewhere
   Counter asked = 0;
-  Counter sent_apart = 0;  // commands that a node turned away from a shared connection
-  Counter given_up = 0;    // refused until their time was over
-  Counter unknown = 0;     // writes of which nobody knows whether they were carried out
-  Counter suspects = 0;    // reports of a primary that cannot be reached
+  Counter sent_apart = 0;       // commands that a node turned away from a shared connection
+  Counter sent_to_primary = 0;  // reads that the nearest copy did not answer
+  Counter given_up = 0;         // refused until their time was over
+  Counter unknown = 0;          // writes of which nobody knows whether they were carried out
+  Counter suspects = 0;         // reports of a primary that cannot be reached
   Counter backend_breaks = 0;
   Counter throttled = 0;  // times that a client was not read because a node was behind
   Counter backend_input_bytes = 0, backend_output_bytes = 0;
@@ -100,12 +104,13 @@ struct BackendOptions {
   Login login = Login::kGateway;
   std::string user, password;  // of kClient
   int database = 0;
-  std::string setup;           // a command to be sent once it is connected
-  bool may_be_silent = false;  // commands that wait go over it
-  bool quiet = false;          // that it broke is told by its owner
-  bool optional = false;       // It is no trouble if it cannot connect.
-  bool shared = false;         // Many clients use it, so nothing should wait on it.
-  bool takes_probes = false;   // See Backend::probe().
+  std::string setup;            // a command to be sent once it is connected
+  bool may_be_silent = false;   // commands that wait go over it
+  bool quiet = false;           // that it broke is told by its owner
+  bool optional = false;        // It is no trouble if it cannot connect.
+  bool shared = false;          // Many clients use it, so nothing should wait on it.
+  bool reads_replicas = false;  // See GATEWAY READS.
+  bool takes_probes = false;    // See Backend::probe().
   // It is one client's own: if the node refuses it, that is the answer to what is sent over it.
   bool answers_refusal = false;
   // RESP3 pushes and the lines of MONITOR; null: they are dropped.
@@ -126,6 +131,7 @@ class Backend final : public ConnHandler, private ReplySink {
 
   const std::string& address() const { return address_; }
   int database() const { return options_.database; }
+  bool reads_replicas() const { return options_.reads_replicas; }
 
   // False: the last attempt to connect failed a moment ago.
   bool may_send(int64_t now_ns) const { return now_ns >= not_before_ns_; }

@@ -6,10 +6,8 @@
 
 namespace holdfast {
 
-LinkPool::LinkPool(BackendContext& context, std::string address, int protocol, int database)
-    : context_(context), address_(std::move(address)) {
-  options_.protocol = protocol;
-  options_.database = database;
+LinkPool::LinkPool(BackendContext& context, std::string address, BackendOptions options)
+    : context_(context), address_(std::move(address)), options_(std::move(options)) {
   options_.may_be_silent = options_.takes_probes = true;
 }
 

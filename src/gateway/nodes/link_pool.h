@@ -24,7 +24,7 @@ class LinkPool {
   static constexpr int64_t kIdleNs = 5 * kNsPerSecond;
 
   // The context outlives the pool.
-  LinkPool(BackendContext& context, std::string address, int protocol, int database);
+  LinkPool(BackendContext& context, std::string address, BackendOptions options);
 
   // The connection is taken only once a command has been sent over it. `blocks`: see NodeCall.
   Backend& choose(bool blocks);

@@ -72,6 +72,7 @@ enum class LinkUse : uint8_t {
   kAny,   // The call needs none, unless its client has a user, a watch or tracking.
   kNone,  // It needs none even then, because it is the gateway's question and not the user's.
   kCommands,
+  kReads,   // carries the reads that a replica may answer
   kLogin,   // tries a password, so it logs in as nobody
   kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
   kMonitor,
@@ -141,6 +142,7 @@ struct NodeCallState {
   Addressee addressee = Addressee::kNode;
   Watching watching = Watching::kNo;
   bool silent = false;          // CLIENT REPLY: nobody is told
+  bool at_nearest = false;      // It goes to the nearest copy, unless it is sent again.
   bool overtaken = false;       // a later command on its keys was carried out before it
   bool publishes = false;       // It is a PUBLISH, or a transaction with one.
   bool fails_fast = false;      // it is not worth waiting for

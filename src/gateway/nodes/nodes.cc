@@ -57,6 +57,7 @@ void Nodes::every_100ms() {
     backend->check(now_ns);
   }
   retire_nodes(now_ns);
+  nearest.every_100ms(now_ns);
   for (const auto& [address, node] : topology.nodes()) {
     visit_pools(*node, [now_ns](LinkPool& pool) { pool.close_idle(now_ns); });
   }
@@ -71,7 +72,7 @@ std::string Nodes::why_not_ready() {
       return backend->connected() && backend->address() == node->address;
     });
     if (reached) continue;
-    shared(*node, 2, 0, 0).open(clock().mono_ns());
+    shared(*node, {}, 0).open(clock().mono_ns());
     return "it is not connected to " + node->address;
   }
   return {};
@@ -79,18 +80,19 @@ std::string Nodes::why_not_ready() {
 
 // --- connections ---
 
-GatewayNode::Links& Nodes::make_links(GatewayNode& node, int protocol, int database) {
-  const auto index = static_cast<size_t>(database);
-  if (index >= node.links.size()) node.links.resize(index + 1);
-  GatewayNode::Links& made = node.links[index][protocol == 3 ? 1 : 0];
+GatewayNode::Links& Nodes::make_links(GatewayNode& node, LinkKind kind) {
+  const auto db = static_cast<size_t>(kind.database);
+  if (db >= node.links.size()) node.links.resize(db + 1);
+  GatewayNode::Links& made = node.links[db][kind.index()];
   BackendOptions how;
-  how.protocol = protocol;
-  how.database = database;
+  how.protocol = kind.protocol;
+  how.database = kind.database;
+  how.reads_replicas = kind.reads_replicas;
+  made.pool = std::make_unique<LinkPool>(context, node.address, how);
   how.shared = how.takes_probes = true;
   for (int i = 0; i < options().gateway_connections; ++i) {
     made.shared.push_back(std::make_unique<Backend>(context, node.address, how));
   }
-  made.pool = std::make_unique<LinkPool>(context, node.address, protocol, database);
   return made;
 }
 
@@ -125,7 +127,8 @@ void Nodes::retire_nodes(int64_t now_ns) {
     for (Backend* backend : backends) {
       if (backend->address() != address) continue;
       if (is_news) backend->probe();
-      if (is_due && backend->silent_for(patience_ns, now_ns)) {
+      if (is_due &&
+          backend->silent_for(backend->reads_replicas() ? kNsPerSecond : patience_ns, now_ns)) {
         backend->close("it is silent, and serves no slot any more");
       }
     }
@@ -188,6 +191,7 @@ void Nodes::learned(MapPoller::Learned learned) {
 }
 
 void Nodes::map_came(uint64_t generation_before) {
+  nearest.map_changed();
   if (topology.generation() == generation_before) return;
   log_info("slots are served by others now",
            {{"nodes", topology.primaries().size()}, {"all_slots", topology.complete()}});

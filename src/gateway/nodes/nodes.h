@@ -16,6 +16,7 @@
 #include "gateway/nodes/cut_nodes.h"
 #include "gateway/nodes/held_nodes.h"
 #include "gateway/nodes/map_poller.h"
+#include "gateway/nodes/nearest_copies.h"
 #include "gateway/nodes/topology.h"
 #include "gateway/nodes/write_series.h"
 
@@ -58,6 +59,7 @@ class Nodes {
   BackendContext context;
   Topology topology;
   const std::string tag_name;
+  NearestCopies nearest{topology, context.options, hash_of(tag_name, 0)};
   WriteSeries series;
   Trial trial;
   MessageWay published_at;           // where the last PUBLISH of any client went
@@ -91,13 +93,11 @@ class Nodes {
   std::string why_not_ready();
 
   // The connection for that client's usual commands to the node.
-  Backend& shared(GatewayNode& node, int protocol, int database, uint64_t client) {
-    const auto& all = links(node, protocol, database).shared;
+  Backend& shared(GatewayNode& node, LinkKind kind, uint64_t client) {
+    const auto& all = links(node, kind).shared;
     return all.size() == 1 ? *all[0] : *all[(client >> kGatewayBits) % all.size()];
   }
-  LinkPool& pool(GatewayNode& node, int protocol, int database) {
-    return *links(node, protocol, database).pool;
-  }
+  LinkPool& pool(GatewayNode& node, LinkKind kind) { return *links(node, kind).pool; }
   // The connection for what the gateway asks of that node by itself.
   Backend& own_link(GatewayNode& node);
   // A client has left while its command waits on that connection, which is closed if it is a
@@ -107,13 +107,12 @@ class Nodes {
  private:
   static constexpr int64_t kTickNs = 100 * kNsPerMs;
 
-  GatewayNode::Links& links(GatewayNode& node, int protocol, int database) {
-    const auto index = static_cast<size_t>(database);
-    const size_t kind = protocol == 3 ? 1 : 0;
-    const bool made = index < node.links.size() && node.links[index][kind].pool != nullptr;
-    return made ? node.links[index][kind] : make_links(node, protocol, database);
+  GatewayNode::Links& links(GatewayNode& node, LinkKind kind) {
+    const auto db = static_cast<size_t>(kind.database);
+    const bool made = db < node.links.size() && node.links[db][kind.index()].pool != nullptr;
+    return made ? node.links[db][kind.index()] : make_links(node, kind);
   }
-  GatewayNode::Links& make_links(GatewayNode& node, int protocol, int database);
+  GatewayNode::Links& make_links(GatewayNode& node, LinkKind kind);
   void learned(MapPoller::Learned learned);
   void map_came(uint64_t generation_before);
   void trouble(const std::string& address);

@@ -26,6 +26,14 @@
 
 namespace holdfast {
 
+// Only clients that agree in all this can share a connection.
+struct LinkKind {
+  int protocol = 2, database = 0;
+  bool reads_replicas = false;
+
+  size_t index() const { return (protocol == 3 ? 1U : 0U) + (reads_replicas ? 2U : 0U); }
+};
+
 // A storage node, by the address where it serves clients, and the connections that clients share.
 struct GatewayNode {
   explicit GatewayNode(std::string address_in) : address(std::move(address_in)) {}
@@ -45,7 +53,7 @@ struct GatewayNode {
     std::vector<std::unique_ptr<Backend>> shared;
     std::unique_ptr<LinkPool> pool;
   };
-  std::vector<std::array<Links, 2>> links;  // [database][RESP3]
+  std::vector<std::array<Links, 4>> links;  // [database][LinkKind::index()]
   std::unique_ptr<Backend> own;             // see Nodes::own_link
 };
 

@@ -78,13 +78,17 @@ bool Delivery::keeps_slot(int slot, bool roams) {
   return true;
 }
 
+bool Delivery::stays_near(bool may_be_near) {
+  if (may_be_near && nearest_generation_ == nodes_.nearest.generation()) return true;
+  return mutant(Mutant::kWriteOvertakesRead) || is_alone();
+}
+
 bool Delivery::has_room(GatewayNode* node, size_t bytes) {
   // One short command always goes, so that a client is not stuck behind all who send floods.
   constexpr size_t kShortBytes = 1024;
-  if (node == nullptr || (idle() && bytes <= kShortBytes)) return true;
-  Backend& backend = links_.are_needed() ? links_.to(*node)
-                                         : nodes_.shared(*node, client_.reply.protocol(),
-                                                         client_.settings.db, client_.id());
+  if (node == nullptr || reads_nearest_ || (idle() && bytes <= kShortBytes)) return true;
+  Backend& backend =
+      links_.are_needed() ? links_.to(*node) : nodes_.shared(*node, link_kind(), client_.id());
   if (!backend.full()) return true;
   throttled_ = true;
   ++nodes_.context.stats.throttled;
@@ -153,10 +157,13 @@ std::string_view Delivery::tag_of(const NodeCall& call) {
 
 inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
   if (call.use > LinkUse::kNone) return links_.to(node, call.use);
-  if (links_.are_needed() && call.use == LinkUse::kAny) return links_.to(node);
-  const int protocol = client_.reply.protocol(), database = client_.settings.db;
-  if (!call.apart() && !detours_) return nodes_.shared(node, protocol, database, client_.id());
-  LinkPool& pool = nodes_.pool(node, protocol, database);
+  if (links_.are_needed() && call.use == LinkUse::kAny) {
+    return links_.to(node, call.at_nearest ? LinkUse::kReads : LinkUse::kCommands);
+  }
+  LinkKind kind = link_kind();
+  kind.reads_replicas = call.at_nearest;
+  if (!call.apart() && !detours_) return nodes_.shared(node, kind, client_.id());
+  LinkPool& pool = nodes_.pool(node, kind);
   // Behind late readers, any command may have to wait for other clients.
   const bool blocks = call.blocks() || client_.clients().memory().has_late_readers();
   if (!detours_ || call.blocks()) return pool.choose(blocks);
@@ -184,6 +191,11 @@ void Delivery::fence(Backend& backend, GatewayNode& node) {
   }
 }
 
+inline GatewayNode* Delivery::node_for(const NodeCall& call) {
+  if (call.at_nearest) return nodes_.nearest.of(call.slot);
+  return call.hint.empty() ? nodes_.topology.owner(call.slot) : &nodes_.topology.node(call.hint);
+}
+
 // False: it cannot go now, and call.why says so. `bytes` may not be the call's own.
 bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   Topology& topology = nodes_.topology;
@@ -193,7 +205,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   }
   const bool to_coordinator = call.addressee != Addressee::kNode;
   if (to_coordinator) call.hint = topology.coordinator();
-  GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
+  GatewayNode* node = node_for(call);
   if (to_coordinator) node->coordinates = true;
   if (node == nullptr) {
     call.why = errors::kNotServed;
@@ -202,7 +214,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   Backend& backend = link_for(call, *node);
   if (!backend.may_send(now_ns_)) {
     if (to_coordinator) topology.try_coordinator({});
-    call.why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
+    call.why = std::string(kUnreachableNode) + node->address + ": it cannot be reached";
     return false;
   }
   call.hint.clear();
@@ -226,9 +238,11 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
 
 void Delivery::send(NodeCall& call, std::string_view bytes) {
   slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
+  call.at_nearest = reads_nearest_ && call.read_only() && call.command != nullptr;
   if (try_send(call, bytes)) return;
   if (call.watched()) return refuse_watched(call, std::string(call.why));
   call.bytes = keep_bytes(bytes);
+  if (call.at_nearest) return send_to_primary(call, true);
   wait_for_retry(call, RefusalKind::kLater, std::string(call.why));
   nodes_.refresh_map();
   land();
@@ -360,16 +374,31 @@ void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view
   }
   replies_.forget(call);
   call.refused = kind;
+  call.at_nearest = false;
   if (call.blocks()) call.pace = Pace::kBlocks;
   call.why = why;
   waiting_.push_back(&call);
   client_.update_reading();
 }
 
+// Nothing has moved, but like a redirect this needs no pause.
+void Delivery::send_to_primary(NodeCall& call, bool is_unreachable) {
+  ++nodes_.context.stats.sent_to_primary;
+  const bool is_still_chosen = nearest_generation_ == nodes_.nearest.generation();
+  if (const GatewayNode* node = node_for(call); node && is_unreachable && is_still_chosen) {
+    nodes_.nearest.avoid(*node, nodes_.clock().mono_ns());
+  }
+  wait_for_retry(call, RefusalKind::kMoved, errors::kNotServed);
+  land();
+}
+
 void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) {
   HF_ASSERT(call.error != CallError::kAfterRun);  // G5
   --in_flight_;
   if (client_.closing()) return;
+  if (call.at_nearest && refusal.kind != RefusalKind::kApart) {
+    return send_to_primary(call, line.starts_with(kUnreachableNode));
+  }
   // The home of a request over several shards refuses it when another of its nodes is replaced.
   if (call.apart() && refusal.kind == RefusalKind::kLater && has_held_too_often(call)) {
     return end_held(call);
@@ -409,6 +438,7 @@ void Delivery::on_lost(NodeCall& call) {
   if (!may_be_repeated || (call.times_lost >= kMostLosses && !call.blocks())) {
     return close_unknown("the connection to its node broke");
   }
+  if (call.at_nearest) return send_to_primary(call, true);
   if (call.watched()) ask_outcome(call);
   wait_for_retry(call, RefusalKind::kLater, "CLUSTERDOWN the connection to the node broke");
   call.hint.clear();
@@ -487,13 +517,16 @@ void Delivery::close_unknown(std::string_view reason) {
 // A node that has refused a command may still serve the next. True: `done` is a read that has
 // overtaken a command on its keys, so its answer is dropped and it waits behind that command.
 bool Delivery::read_too_early(NodeCall& done) {
-  if (!done.read_only() || done.failed() || done.watching > Watching::kBegins) return false;
+  if (!done.read_only() || (done.failed() && !done.at_nearest) || done.watching > Watching::kBegins)
+    return false;
   const bool overtook = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
-    return call->sequence < done.sequence && share_a_key(*call, done);
+    // A replica refuses single reads, where a primary would refuse the rest of the slot too.
+    return call->sequence < done.sequence &&
+           ((done.at_nearest && call->slot == done.slot) || share_a_key(*call, done));
   });
   if (!overtook) return false;
   done.refused_ns = 0;  // its own time for retries begins when the other's is over
-  wait_for_retry(done, RefusalKind::kLater,
+  wait_for_retry(done, done.at_nearest ? RefusalKind::kMoved : RefusalKind::kLater,
                  "TRYAGAIN An earlier command is still to be carried out");
   return true;
 }

@@ -6,6 +6,7 @@
 //    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
 //    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
 //    write. A script that may use undeclared keys is in flight only with commands of its own slot.
+//    Reads at the nearest copies are never in flight together with other commands.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -65,6 +66,14 @@ class Delivery final : public ReplySink {
     run_alone();
     return !alone_;
   }
+  // `may_be_near`: the command is a read for the nearest copy. It goes to the primary all the same
+  // if other commands are on their way there, which saves a wait.
+  bool choose_copy(bool may_be_near) {
+    if (!idle()) return !reads_nearest_ || stays_near(may_be_near);
+    reads_nearest_ = may_be_near;
+    nearest_generation_ = nodes_.nearest.generation();
+    return true;
+  }
   // `slot` is -1 for several. `roams`: the command may use the keys of any slot.
   bool keeps_order(int slot, bool roams) { return !(roams || roams_) || keeps_slot(slot, roams); }
   bool has_room(GatewayNode* node, size_t bytes);
@@ -114,6 +123,10 @@ class Delivery final : public ReplySink {
   }
   bool wait_for_unnamed();
   bool keeps_slot(int slot, bool roams);
+  bool stays_near(bool may_be_near);
+  LinkKind link_kind() const { return {client_.reply.protocol(), client_.settings.db}; }
+  GatewayNode* node_for(const NodeCall& call);
+  void send_to_primary(NodeCall& call, bool is_unreachable);
   Backend& link_for(const NodeCall& call, GatewayNode& node);
   bool try_send(NodeCall& call, std::string_view bytes);
   void fence(Backend& backend, GatewayNode& node);
@@ -159,6 +172,8 @@ class Delivery final : public ReplySink {
   WriteSeries::Series series_ = nodes_.series.take();
   std::string tag_;  // see tag_of()
 
+  bool reads_nearest_ = false;  // holds for all calls since it was last idle
+  uint64_t nearest_generation_ = 0;
   int slot_in_flight_ = -1;  // of all calls since it was last idle; -1: they have several
   bool roams_ = false;       // One of these calls may use keys that it has not declared.
   // A node can turn a pipeline away in order only if it is told whose commands those are. That

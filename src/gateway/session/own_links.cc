@@ -11,7 +11,9 @@
 namespace holdfast {
 namespace {
 
-bool carries_commands(LinkUse use) { return use == LinkUse::kCommands || use == LinkUse::kOutcome; }
+bool carries_commands(LinkUse use) {
+  return use == LinkUse::kCommands || use == LinkUse::kReads || use == LinkUse::kOutcome;
+}
 
 bool has_clients_protocol(LinkUse use) {
   return carries_commands(use) || use == LinkUse::kItself || use == LinkUse::kUrgent;
@@ -56,6 +58,10 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
   } else if (use == LinkUse::kOutcome) {
     how.login = BackendOptions::Login::kItself;
     how.database = client_.settings.db;
+  } else if (use == LinkUse::kReads) {
+    how.database = client_.settings.db;
+    how.reads_replicas = true;
+    how.answers_refusal = false;  // The primary may know the user.
   } else if (use == LinkUse::kMonitor) {
     how.setup = encode_command({"MONITOR"});
   } else if (use == LinkUse::kCommands) {  // G6

@@ -38,6 +38,36 @@ GatewaySession::Verdict GatewaySession::hold() {
   return Verdict::kLater;
 }
 
+// Returns what the command is at a port other than that for data. A Sentinel knows few commands. A
+// replica runs scripts until they write, which is what their _RO forms do.
+const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* words,
+                                           ClientRequest& request) {
+  if (command == nullptr) return nullptr;
+  if (port == GatewayPort::kSentinel) {
+    return !request.traced && is_of_sentinels(*command, request.args) ? command : nullptr;
+  }
+  if (!command->has(kNoMandatoryKeys) || command->has(kReadonly)) return command;
+  const Command* reading = gateway.commands().find(command->full_name + "_ro");
+  HF_ASSERT(reading != nullptr);
+  words_.assign(words->begin(), words->end());
+  words_[request.traced ? 1 : 0] = reading->full_name;
+  *words = words_;
+  request.args = words->last(request.args.size());
+  encoded_.clear();
+  append_command(&encoded_, *words);
+  request.raw = encoded_;
+  return reading;
+}
+
+// Only a primary tells of changes, so a client that caches or watches reads there.
+inline bool GatewaySession::may_read_nearest(const ClientRequest& request) const {
+  const bool wants =
+      settings.reads_backups || port == GatewayPort::kRead || nodes.options().gateway_reads_nearest;
+  return wants && request.command->suits_replicas && request.plan->route != CommandRoute::kHere &&
+         !request.queued && !request.traced && tracking == nullptr && !links.watch.is_on() &&
+         nodes.are_holdfast();
+}
+
 // `request` has only `raw` and `last` so far.
 inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRequest& request) {
   const Topology& topology = nodes.topology;
@@ -48,6 +78,8 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
     request.args = words.subspan(1);
     command = gateway.commands().find(request.args[0]);
   }
+  if (port != GatewayPort::kData) [[unlikely]]
+    command = at_own_port(command, &words, request);
   command = request.command = Front::called(*this, command, request.args);
   if (command == nullptr) return Verdict::kAnswered;
   request.queued = queues(*command);
@@ -57,12 +89,18 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
     refuse(command, reason);
     return Verdict::kAnswered;
   }
+  if (port == GatewayPort::kRead && command->has(kWrite)) [[unlikely]] {
+    refuse(command, errors::kFollows);
+    return Verdict::kAnswered;
+  }
   if (request.plan->is_unusual || request.traced || !gateway.is_ready() ||
       front.paused(last_active_ms_)) {
     if (const Verdict verdict = admit_unusual(request); verdict != Verdict::kGoes) return verdict;
   }
   const bool moved = generation_ != topology.generation();
-  if (!delivery.takes_more(request.last)) return Verdict::kLater;
+  if (!delivery.takes_more(request.last) || !delivery.choose_copy(may_read_nearest(request))) {
+    return Verdict::kLater;
+  }
   if (((request.plan->alone && !request.queued) || moved) && !delivery.is_alone())
     return Verdict::kLater;
   if (moved) {
@@ -91,7 +129,7 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
     refuse(&command, reason);
     return Verdict::kAnswered;
   };
-  if (front.paused(last_active_ms_)) {
+  if (front.paused(last_active_ms_) && port != GatewayPort::kSentinel) {
     const bool writes = command.has(kWrite) || command.has(kMayReplicate) ||
                         (command.has(kRunsQueue) && transaction.queue().writes);
     held_ = front.pauses(*this, command, request.args, writes);
@@ -100,7 +138,8 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
   const bool needs_turn = request.plan->route != CommandRoute::kHere && !request.plan->urgent;
   if (gateway.busy_node != nullptr && needs_turn) return hold();
   if (const Verdict verdict = await_map(request); verdict != Verdict::kGoes) return verdict;
-  if (request.plan->trait == Trait::kDescribesCluster && nodes.options().gateway_standalone) {
+  if (request.plan->trait == Trait::kDescribesCluster &&
+      (nodes.options().gateway_standalone || port == GatewayPort::kRead)) {
     request.plan = &gateway.plans().of(command, true);
   }
   if (request.traced && request.queued) return refused(errors::kTraceInMulti);
@@ -108,7 +147,7 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
     return refused("ERR TRACE takes commands on keys that do not block, outside of transactions");
   }
   if (request.queued) return Verdict::kGoes;
-  if (probes_for_sentinel(*this, request)) {
+  if (port != GatewayPort::kSentinel && probes_for_sentinel(*this, request)) {
     return refused("ERR this connection is used for data: send SENTINEL MASTERS on a new one");
   }
   if (awaits_subscribers(request)) return hold();
@@ -150,8 +189,11 @@ GatewaySession::Verdict GatewaySession::await_map(const ClientRequest& request) 
 }
 
 bool GatewaySession::is_open_to_strangers(const ClientRequest& request) {
+  if (!nodes.options().sentinel_open) return false;
+  if (port == GatewayPort::kSentinel)
+    return !request.command->has(kAdmin) && request.command->full_name != "info";
   const auto& discovers = request.plan->discovers;
-  return nodes.options().sentinel_open && discovers != nullptr && discovers(request.args);
+  return discovers != nullptr && discovers(request.args);
 }
 
 // A client that waits for each QUEUED is told of a missing right now, others together with EXEC.

@@ -9,11 +9,22 @@
 #include "resp/call.h"
 
 namespace holdfast {
+namespace {
+
+GatewayPort port_of(const Conn& conn, const Options& options) {
+  if (options.gateway_read_port == 0 && options.sentinel_port == 0) return GatewayPort::kData;
+  const uint16_t port = conn.local().port;
+  if (port != 0 && port == options.gateway_read_port) return GatewayPort::kRead;
+  return port != 0 && port == options.sentinel_port ? GatewayPort::kSentinel : GatewayPort::kData;
+}
+
+}  // namespace
 
 GatewaySession::GatewaySession(Gateway& its_gateway, uint64_t id, std::unique_ptr<Conn> conn)
     : FrontClient(its_gateway.front(), its_gateway.clients(), id, std::move(conn)),
       gateway(its_gateway),
       nodes(its_gateway.nodes()),
+      port(port_of(this->conn(), nodes.options())),
       fanouts(nodes, replies, delivery, its_gateway.random(), reply) {}
 
 GatewaySession::~GatewaySession() { steps.abandon(); }
@@ -26,6 +37,11 @@ ClientFacts GatewaySession::facts() const {
   facts.queued_bytes = queue.bytes.size();
   facts.memory = sizeof *this + buffer_memory() + state_memory() + budget.bytes();
   return facts;
+}
+
+FrontClient::Greeting GatewaySession::greeting() const {
+  if (port == GatewayPort::kSentinel) return {"sentinel", {}};
+  return {"standalone", port == GatewayPort::kRead ? "replica" : "master"};
 }
 
 size_t GatewaySession::state_memory() const {

@@ -35,6 +35,9 @@ namespace holdfast {
 class Gateway;
 class WholeCopy;
 
+// Where a client has come in: gateway.port or resp.port, gateway.read_port, or sentinel.port.
+enum class GatewayPort : uint8_t { kData, kRead, kSentinel };
+
 // How a question goes to a node. NodeCall explains the fields that it has too.
 struct Question {
   std::optional<SlotId> slot = {};  // of the node that is asked; by default it is the hub
@@ -55,6 +58,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
 
   Gateway& gateway;
   Nodes& nodes;
+  const GatewayPort port;
   OwnLinks links{*this, nodes, *this};
   ReplyQueue replies{*this, nodes};
   Delivery delivery{*this, nodes, replies, links, *this};
@@ -132,7 +136,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void discard_transaction() override { transaction.discard(); }
   void reset() override;
   void pause_ended() override { release(); }
-  Greeting greeting() const override { return {}; }
+  Greeting greeting() const override;
+  int next_database() const override { return transaction.database(); }
   bool greets_strangers() const override { return nodes.options().sentinel_open; }
   void lose_user() override;
   bool can_redirect_to(uint64_t other) const override;
@@ -160,6 +165,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // requests.cc
   bool execute(CommandArgs words, std::string_view raw);
   Verdict admit(CommandArgs words, ClientRequest& request);
+  const Command* at_own_port(const Command* command, CommandArgs* words, ClientRequest& request);
+  bool may_read_nearest(const ClientRequest& request) const;
   Verdict admit_unusual(ClientRequest& request);
   Verdict await_map(const ClientRequest& request);
   bool awaits_subscribers(const ClientRequest& request);
@@ -170,7 +177,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   Async<> run_in_steps(ClientRequest request);
   bool hand_on(ClientRequest& request);
 
-  std::string encoded_;  // a request that cannot go on as it came
+  std::string encoded_;                  // a request that cannot go on as it came
+  std::vector<std::string_view> words_;  // of such a request, if they have changed
   std::string_view input_behind_;
   size_t steps_bytes_ = 0;        // of the request in the buffer that runs in steps
   uint64_t generation_ = 0;       // of the topology, when something was sent last

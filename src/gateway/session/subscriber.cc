@@ -283,6 +283,7 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
   if (type.text.ends_with("message")) {
     ReplyElement channel = name;
     if (type.text == "pmessage" && !cursor.next(&channel)) return;
+    if (type.text != "smessage" && channel.text == kSwitchChannel) return;  // It is the gateway's.
     const bool is_relayed = type.text != "smessage" && !is_event_channel(channel.text);
     if (relay_ != nullptr && is_relayed && link.node != relay_) return;
     if (!link.fence) return deliver(frame);

@@ -214,6 +214,13 @@ Result<Config> load_config(const std::string& path, const std::vector<std::strin
 }
 
 Status check_role(const Options& options) {
+  const bool keeps_data = options.mode == Mode::kStandalone || options.mode == Mode::kStorage;
+  if (keeps_data && options.gateway_port == 0 &&
+      (options.sentinel_port != 0 || options.gateway_read_port != 0)) {
+    return Status::invalid(
+        std::string(options.sentinel_port != 0 ? "sentinel.port" : "gateway.read_port") +
+        ": it is a port of the gateway, so set gateway.port too");
+  }
   switch (options.mode) {
     case Mode::kStorage:
       return ClusterAgent::check(options);

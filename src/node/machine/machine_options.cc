@@ -174,6 +174,9 @@ Status check_machine(const Options& options) {
   if (options.gateway_port != 0) {
     return not_with_processes("gateway.port", "resp.port is the gateway's port; remove this one");
   }
+  if (options.gateway_read_port != 0)
+    return not_with_processes("gateway.read_port", "it must be 0");
+  if (options.sentinel_port != 0) return not_with_processes("sentinel.port", "it must be 0");
   if (options.nbd_port != 0) return not_with_processes("nbd.port", "it must be 0");
   if (options.resp_bind.empty()) {
     return not_with_processes("resp.bind", "it needs an address, such as 127.0.0.1");

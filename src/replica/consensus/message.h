@@ -392,13 +392,35 @@ struct CommitIs {
   Kind kind = kTold;
 };
 
+// --- reads at replicas (reads/reads.h) ---
+
+// A replica asks its primary how much of the log a read has to see.
+struct ReadIndex {
+  uint64_t number = 0;
+};
+struct ReadIndexIs {
+  uint64_t number = 0;
+  Seq index = 0;  // 0: the sender is no primary
+  int64_t wall_ms = 0;
+};
+// A replica has served these keys lately.
+struct KeysUsed {
+  static constexpr size_t kMaxKeys = 1024, kMaxKeyBytes = 64 << 10;
+  struct Key {
+    DbId db = 0;
+    uint8_t frequency = 0;  // as UseClock counts it there
+    std::string name;
+  };
+  std::vector<Key> keys;
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
                  Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep, Evict,
-                 StoreIs, CommitIs>;
+                 StoreIs, CommitIs, ReadIndex, ReadIndexIs, KeysUsed>;
 
 struct Message {
   ShardId shard = 0;

@@ -161,6 +161,8 @@ void ReplicaCore::receive(const Message& message) {
         } else if constexpr (kToLeader) {
           const bool current = message.epoch == epoch() || mutant(Mutant::kCountOldAcks);
           if (leading() && current && peers_.contains(message.from)) on(message, body);
+        } else if constexpr (std::is_same_v<Body, ReadIndexIs>) {
+          if (message.epoch == epoch() && message.from == leader_) learn_commit(body.index);
         } else if constexpr (std::is_same_v<Body, Stale>) {
           if (body.promised > epoch()) promise(body.promised, 0);
         }

@@ -429,6 +429,7 @@ class ReplicaCore {
   void regain_trust();
   void left_out(Epoch active);
   void truncate(Seq last_kept);
+  void learn_commit(Seq of_leader);
   void commit_to(Seq seq);
   // replica_leader.cc
   void on(const Message& message, const PrepareOk& ok);

@@ -38,11 +38,16 @@ void ReplicaCore::on(const Message& message, const Prepare& prepare) {
   if (news && !append_prepared(prepare, slice.value())) return;
   matched_ = std::max(matched_, upto);
   regain_trust();
-  leader_commit_ = std::max(leader_commit_, prepare.commit);
-  commit_to(std::min(prepare.commit, matched_));
+  learn_commit(prepare.commit);
   // What was appended is acknowledged when it is durable; who may not yet do that says how far it
   // is.
   acknowledge(!trusted_ || durable_ >= matched_);
+}
+
+// The news of a commit may overtake its entries.
+void ReplicaCore::learn_commit(Seq of_leader) {
+  leader_commit_ = std::max(leader_commit_, of_leader);
+  commit_to(std::min(leader_commit_, matched_));
 }
 
 // What this store may have acknowledged before its log lost its end is durable here again.

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/text/quoted.h"
+#include "replica/reads/reads.h"
 
 namespace holdfast {
 namespace {
@@ -254,7 +255,7 @@ void Participant::confirm(Branch& branch) {
   });
   erase(branch);
   if (shard_.lease_valid()) return answer(true);
-  shard_.confirm_read(std::move(answer));
+  shard_.reads().confirm_lead(std::move(answer));
 }
 
 // --- settling ---

@@ -82,6 +82,9 @@ enum class FrameType : uint8_t {
   kEvict = 55,
   kStoreIs = 56,
   kCommitIs = 57,
+  kReadIndex = 58,
+  kReadIndexIs = 59,
+  kKeysUsed = 60,
 };
 
 // Flag 1 is reserved.

@@ -20,7 +20,8 @@ constexpr std::string_view kNames[] = {
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",      "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",      "Published", "Busy",        "Pull",
     "Pulled",        "Verdict",     "Loads",           "Figures",   "TimeIs",      "SharedIs",
-    "RankIs",        "Weights",     "TransactionStep", "Evict",     "StoreIs",     "CommitIs"};
+    "RankIs",        "Weights",     "TransactionStep", "Evict",     "StoreIs",     "CommitIs",
+    "ReadIndex",     "ReadIndexIs", "KeysUsed"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -50,6 +51,12 @@ void fields(Fields& io, HandedOver& m) { fields(io, m.to); }
 void fields(Fields& io, HandOverTo& m) { fields(io, m.to); }
 void fields(Fields& io, Vote& m) { io.flags({&m.pre, &m.granted}); }
 void fields(Fields& io, Busy& m) { io.number(m.node); }
+void fields(Fields& io, ReadIndex& m) { io.number(m.number); }
+
+void fields(Fields& io, ReadIndexIs& m) {
+  io.numbers(m.number, m.index);
+  io.number(m.wall_ms, INT64_MAX);
+}
 
 void fields(Fields& io, LogMatch& m) {
   io.numbers(m.round, m.answers);
@@ -243,6 +250,19 @@ void fields(Fields& io, Loads& m, Bytes& bulk) {
   bulk_has(io, bulk, m, loads_bulk);
 }
 
+void used_keys_bulk(Fields& io, KeysUsed& m) {
+  for (KeysUsed::Key& key : m.keys) {
+    io.fixed(key.db, DbId{kDbCount - 1});
+    io.fixed(key.frequency);
+    io.text(key.name, KeysUsed::kMaxKeyBytes);
+  }
+}
+
+void fields(Fields& io, KeysUsed& m, Bytes& bulk) {
+  io.count(m.keys, KeysUsed::kMaxKeys);
+  bulk_has(io, bulk, m, used_keys_bulk);
+}
+
 void weights_bulk(Fields& io, Weights& m) {
   for (ShardWeights& shard : m.shards) {
     io.numbers(shard.shard, shard.epoch);
@@ -371,7 +391,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kCommitIs));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kKeysUsed));
 
 }  // namespace
 

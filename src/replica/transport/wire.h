@@ -54,8 +54,8 @@ inline constexpr uint32_t kFeatureTransactions = 32768;
 inline constexpr uint32_t kFeatureEvict = 65536;  // the receiver knows Evict
 // The receiver is 0.2.0 or later: it knows StoreIs, and all that StoreFormat::kOf02 allows.
 inline constexpr uint32_t kFeature02 = 131072;
-// The receiver is 0.3.0 or later: it knows the identity in Welcome, all of StoreIs, CommitIs, and
-// all that StoreFormat::kOf03 allows.
+// The receiver is 0.3.0 or later: it knows the identity in Welcome, all of StoreIs, CommitIs, the
+// messages of reads at replicas, and all that StoreFormat::kOf03 allows.
 inline constexpr uint32_t kFeature03 = 262144;
 
 // What a handshake has settled.

@@ -23,6 +23,8 @@ Counter& counter_of(ServerStats& stats, AclReason reason) {
       return stats.acl_denied_key;
     case AclReason::kChannel:
       return stats.acl_denied_channel;
+    case AclReason::kDatabase:
+      return stats.acl_denied_database;
     case AclReason::kAuth:
       return stats.acl_denied_auth;
     default:
@@ -139,12 +141,21 @@ bool Access::authenticate(FrontClient& client, std::string_view user, std::strin
   return true;
 }
 
+// Anybody can pose as a gateway, but being in a database gives no right to what it has.
+AclDecision Access::check_restricted(const FrontClient& client, const Command& command,
+                                     std::span<const std::string_view> args, bool is_next) const {
+  const int db = is_next ? client.next_database() : client.settings.db;
+  const AclDecision decision = client.user->check(command, args, db);
+  const bool follows_client = decision.reason == AclReason::kDatabase &&
+                              command.full_name == "select" && client.follows_its_client();
+  return follows_client ? AclDecision() : decision;
+}
+
 void Access::record_denial(const FrontClient& client, AclDecision denied, AclContext context,
                            const Command& command, std::span<const std::string_view> args) {
   const int64_t now_ms = clients_.clock().wall_ms();
   ++counter_of(stats_, denied.reason);
-  const std::string object(denied.reason == AclReason::kCommand ? command.full_name
-                                                                : args[denied.argument]);
+  const std::string object(denied.argument == 0 ? command.full_name : args[denied.argument]);
   acl_log_.record(
       {denied.reason, context, object, client.user->name(), client_text(client, now_ms)}, now_ms,
       options_.resp_acl_log_max_len);

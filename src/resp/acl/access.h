@@ -47,11 +47,12 @@ class Access {
   // Makes it that user's client; false, logged as `command` asking for it, when the pair is wrong.
   bool authenticate(FrontClient& client, std::string_view user, std::string_view password,
                     std::string_view command);
-  // Whether the client's user may run the command. `args` begin with its name.
+  // Whether the client's user may run the command. `args` begin with its name. `is_next`: it has
+  // just come, and so runs after all that is queued.
   AclDecision check(const FrontClient& client, const Command& command,
-                    std::span<const std::string_view> args) const {
+                    std::span<const std::string_view> args, bool is_next = false) const {
     if (client.user->unrestricted()) return {};
-    return client.user->check(command, args);
+    return check_restricted(client, command, args, is_next);
   }
   // Counts and logs what check() denied.
   void record_denial(const FrontClient& client, AclDecision denied, AclContext context,
@@ -66,6 +67,8 @@ class Access {
   bool delete_user(std::string_view name, FrontClient& caller);
 
  private:
+  AclDecision check_restricted(const FrontClient& client, const Command& command,
+                               std::span<const std::string_view> args, bool is_next) const;
   void close_clients_of(const AclUser& user, FrontClient* caller);
   Status load_configured_users(Acl* into) const;
   std::string read_file(std::string* text);

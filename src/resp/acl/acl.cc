@@ -241,6 +241,11 @@ std::string acl_denial_text(AclDecision decision, const AclUser& user, const Com
     return "User " + user.name() + " has no permissions to run the '" + command.full_name +
            "' command";
   }
+  if (decision.reason == AclReason::kDatabase) {
+    if (!verbose) return "No permissions to access database";
+    return "User " + user.name() + " has no permissions to access database " +
+           std::string(args[decision.argument]);
+  }
   const std::string what = decision.reason == AclReason::kKey ? "key" : "channel";
   if (!verbose) return "No permissions to access a " + what;
   return "User " + user.name() + " has no permissions to access the '" +
@@ -253,6 +258,8 @@ std::string_view acl_exec_denial_text(AclReason reason) {
       return "no permission to execute the command or subcommand";
     case AclReason::kKey:
       return "no permission to touch the specified keys";
+    case AclReason::kDatabase:
+      return "no permission to access the database";
     case AclReason::kChannel:
       return "no permission to access one of the channels used as arguments to the command";
     default:

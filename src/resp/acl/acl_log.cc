@@ -41,6 +41,8 @@ std::string_view acl_reason_name(AclReason reason) {
       return "key";
     case AclReason::kChannel:
       return "channel";
+    case AclReason::kDatabase:
+      return "database";
     case AclReason::kAuth:
       return "auth";
     case AclReason::kAllowed:

@@ -1,9 +1,13 @@
 // See acl_user.h: what one selector allows.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 
+#include "base/text/parse_number.h"
 #include "resp/acl/acl_user.h"
 #include "store/glob.h"
+#include "store/key.h"
 
 namespace holdfast {
 namespace {
@@ -39,7 +43,10 @@ constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.
 constexpr std::string_view kCommandsOf02 =
     " before gateway|features gateway|fence gateway|for gateway|gathered gateway|listen "
     "gateway|ready gateway|resume sentinel shard|upgrade ";
-constexpr std::string_view kCommandsOf03 = " gateway|accept gateway|meet shard|found ";
+constexpr std::string_view kCommandsOf03 =
+    " gateway|accept gateway|meet gateway|reads sentinel|get-primary-addr-by-name "
+    "sentinel|primaries "
+    "sentinel|primary sentinel|reset shard|found ";
 
 bool is_listed(std::string_view list, const std::string& name) {
   return list.find(" " + name + " ") != std::string_view::npos;
@@ -80,6 +87,25 @@ FoundKey device_of(const Command& command, std::span<const std::string_view> arg
   const bool names = name.starts_with("wal|") || name.starts_with("volume|");
   if (!names || command.spec.arity == 2 || args.size() < 3) return {0, 0};
   return {2, static_cast<uint16_t>(command.has(kReadonly) ? kKeyAccess : kKeyUpdate)};
+}
+
+bool is_in_family(const Command& command, std::initializer_list<std::string_view> families) {
+  const std::string_view name = command.full_name;
+  return std::ranges::count(families, name.substr(0, name.find('|'))) > 0;
+}
+
+// Besides FLUSHALL, these show or change the keys and values of any database.
+bool reaches_all_databases(const Command& command) {
+  return is_in_family(command, {"flushall", "feed", "sync", "psync", "replicaof", "slaveof",
+                                "monitor", "debug", "oplog", "hotkeys"});
+}
+
+// A device is in no database.
+bool uses_own_database(const Command& command) {
+  if (command.on_device() || is_in_family(command, {"swapdb", "wal", "volume"})) return false;
+  return command.has(kWrite) || command.has(kReadonly) || command.spec.keys[0].has_keys() ||
+         (command.spec.categories & (kCatKeyspace | kCatSearch)) != 0 ||
+         command.full_name.ends_with("keysinslot");
 }
 
 void append_words(const std::vector<std::string>& words, std::string_view before,
@@ -142,9 +168,13 @@ AclError AclSelector::apply(std::string_view rule) {
                                                  : remove_command(name);
     if (error != AclError::kUnknownCommand || !is_absent(name)) return error;
     note_rule(name, allow);
-  } else if (is("resetdbs") || equals_ignoring_case(rule.substr(0, 3), "db=")) {
-    return AclError::kDatabases;
-  } else if (!is("alldbs")) {  // Valkey's word for what every user may do here
+  } else if (is("alldbs")) {
+    databases_.reset();
+  } else if (is("resetdbs")) {
+    databases_.emplace();
+  } else if (equals_ignoring_case(rule.substr(0, 3), "db=")) {
+    return set_databases(rule.substr(3));
+  } else {
     return AclError::kSyntax;
   }
   return AclError::kNone;
@@ -180,6 +210,19 @@ AclError AclSelector::add_channels(std::string_view pattern) {
   if (all_channels_) return AclError::kChannelsAfterAll;
   if (acl_has_spaces(pattern)) return AclError::kSyntax;
   if (std::ranges::find(channels_, pattern) == channels_.end()) channels_.emplace_back(pattern);
+  return AclError::kNone;
+}
+
+AclError AclSelector::set_databases(std::string_view list) {
+  std::set<int> databases;
+  for (size_t at = 0, end = 0; end < list.size() || at == 0; at = end + 1) {
+    end = std::min(list.find(',', at), list.size());
+    int64_t number = 0;
+    if (parse_number(list.substr(at, end - at), &number) != std::errc()) return AclError::kSyntax;
+    if (number < 0 || number > INT32_MAX) return AclError::kDatabaseRange;
+    databases.insert(static_cast<int>(number));
+  }
+  databases_ = std::move(databases);
   return AclError::kNone;
 }
 
@@ -265,8 +308,27 @@ bool AclSelector::allows_command(const Command& command,
          });
 }
 
+// A number that names no database is left to the handler, which refuses it.
+AclDecision AclSelector::check_databases(const Command& command,
+                                         std::span<const std::string_view> args, int db) const {
+  const std::string_view name = command.full_name;
+  if (reaches_all_databases(command)) return {AclReason::kDatabase, 0};
+  if (uses_own_database(command) && !allows_database(db)) return {AclReason::kDatabase, 0};
+  for (size_t i = 1; i < args.size(); ++i) {
+    const bool names = name == "select" || name == "swapdb" || (name == "move" && i == 2) ||
+                       (name == "copy" && i > 3 && equals_ignoring_case(args[i - 1], "db"));
+    const std::optional<int> named = names ? parse_database(args[i]) : std::nullopt;
+    if (named && !allows_database(*named)) return {AclReason::kDatabase, i};
+  }
+  return {};
+}
+
 AclDecision AclSelector::check(const Command& command, std::span<const std::string_view> args,
-                               Keys* keys) const {
+                               int db, Keys* keys) const {
+  if (databases_) {
+    if (const AclDecision found = check_databases(command, args, db); !found.allowed())
+      return found;
+  }
   if (!allows_command(command, args)) return {AclReason::kCommand, 0};
   if (!all_keys_) {
     if (!keys->known) {
@@ -352,12 +414,19 @@ std::string AclSelector::describe_channels() const {
   return text;
 }
 
+std::string AclSelector::describe_databases() const {
+  if (!databases_) return "alldbs";
+  return databases_->empty() ? "resetdbs" : fmt::format("db={}", fmt::join(*databases_, ","));
+}
+
+// "alldbs" is left out, because Redis and older releases do not know it.
 std::string AclSelector::describe() const {
   std::string text = describe_keys();
   if (!text.empty()) text.push_back(' ');
   if (!all_channels_) text.append("resetchannels ");
   const std::string channels = describe_channels();
   if (!channels.empty()) text.append(channels).push_back(' ');
+  if (databases_) text.append(describe_databases()).push_back(' ');
   return text + describe_commands();
 }
 
@@ -373,6 +442,7 @@ std::string AclSelector::ambiguous_rule(bool enclosed) const {
 }
 
 std::string AclSelector::rule_newer_than(StoreFormat format) const {
+  if (databases_ && format < StoreFormat::kOf03) return describe_databases();
   const auto found = std::ranges::find_if(rules_, [format](const std::string& rule) {
     const std::string name = rule.substr(1);
     if (is_listed(kCommandsOf03, name)) return format < StoreFormat::kOf03;

@@ -47,9 +47,8 @@ std::string_view acl_error_text(AclError error) {
              "hexadecimal characters";
     case AclError::kArgumentOfSubcommand:
       return "Allowing first-arg of a subcommand is not supported";
-    case AclError::kDatabases:
-      return "Holdfast cannot restrict a user to some databases. Use 'alldbs' with key patterns, "
-             "or a separate server";
+    case AclError::kDatabaseRange:
+      return "The provided database ID is out of range";
     case AclError::kNone:
       break;
   }
@@ -161,15 +160,16 @@ bool reads_by_filter(const Command& command, std::span<const std::string_view> a
 
 }  // namespace
 
-AclDecision AclUser::check(const Command& command, std::span<const std::string_view> args) const {
-  AclDecision decision{AclReason::kCommand, 0};
+AclDecision AclUser::check(const Command& command, std::span<const std::string_view> args,
+                           int db) const {
+  AclDecision decision{AclReason::kDatabase, 0};
   forget_keys();
   for (const AclSelector& selector : selectors_) {
-    const AclDecision found = selector.check(command, args, &keys_);
+    const AclDecision found = selector.check(command, args, db, &keys_);
     if (found.allowed()) {
       for (const FoundKey& key : keys_.found) {
         if ((key.flags & kKeyAccess) == 0 && reads_by_filter(command, args, key.index) &&
-            !check_key(args[key.index], kKeyAccess)) {
+            !check_key(args[key.index], kKeyAccess, db)) {
           return {AclReason::kKey, key.index};
         }
       }
@@ -183,9 +183,10 @@ AclDecision AclUser::check(const Command& command, std::span<const std::string_v
   return decision;
 }
 
-bool AclUser::check_key(std::string_view key, uint16_t flags) const {
-  return std::ranges::any_of(
-      selectors_, [&](const AclSelector& selector) { return selector.allows_key(key, flags); });
+bool AclUser::check_key(std::string_view key, uint16_t flags, int db) const {
+  return std::ranges::any_of(selectors_, [&](const AclSelector& selector) {
+    return selector.allows_database(db) && selector.allows_key(key, flags);
+  });
 }
 
 bool AclUser::check_channel(std::string_view channel, bool is_pattern) const {
@@ -195,10 +196,11 @@ bool AclUser::check_channel(std::string_view channel, bool is_pattern) const {
 }
 
 bool AclUser::check_with_prefix(const Command& command, std::span<const std::string_view> args,
-                                std::string_view prefix, uint16_t flags) const {
+                                std::string_view prefix, uint16_t flags, int db) const {
   forget_keys();
   return std::ranges::any_of(selectors_, [&](const AclSelector& selector) {
-    return selector.check(command, args, &keys_).allowed() && selector.allows_prefix(prefix, flags);
+    return selector.check(command, args, db, &keys_).allowed() &&
+           selector.allows_prefix(prefix, flags);
   });
 }
 

@@ -1,18 +1,21 @@
 // Users of the ACL and what each may do: rules in, decisions out. Pure: no sockets, no clock.
 //
-// A user has passwords and selectors. A selector says which commands may be run on which keys and
-// channels; the first one (the root) is what rules outside of parentheses change, the others are
-// alternatives: a command may run when one selector allows all of it.
+// A user has passwords and selectors. A selector says which commands may be run on which keys,
+// channels and databases; the first one (the root) is what rules outside of parentheses change, the
+// others are alternatives: a command may run when one selector allows all of it.
 //
 // Invariants:
 //   A1  What describe() prints, applied to a new user, gives a user that decides the same, unless
 //       why_not_kept() objects. So whoever keeps that text asks first.
-//   A2  unrestricted() is true only if every command with every key and channel is allowed, so that
+//   A2  unrestricted() is true only if every command with every key, channel and database is
+//   allowed, so that
 //       the caller may skip check() altogether.
 //   A3  A rule that is refused changes nothing.
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -51,11 +54,11 @@ class AclCommands {
 
 // Why something is denied. A later reason is told rather than an earlier one when several selectors
 // deny: the selector with the later one came further.
-enum class AclReason : uint8_t { kAllowed, kCommand, kKey, kAuth, kChannel };
+enum class AclReason : uint8_t { kAllowed, kDatabase, kCommand, kKey, kAuth, kChannel };
 
 struct AclDecision {
   AclReason reason = AclReason::kAllowed;
-  size_t argument = 0;  // the key or channel that was denied; 0 for the command itself
+  size_t argument = 0;  // the key, channel or database that was denied; 0 for the command itself
 
   bool allowed() const { return reason == AclReason::kAllowed; }
 };
@@ -69,7 +72,7 @@ enum class AclError : uint8_t {
   kNoSuchPassword,
   kBadHash,
   kArgumentOfSubcommand,
-  kDatabases,
+  kDatabaseRange,
 };
 // In Redis's words, without the rule it is about.
 std::string_view acl_error_text(AclError error);
@@ -90,8 +93,9 @@ class AclSelector {
     std::vector<FoundKey> found;
     bool known = false;
   };
-  AclDecision check(const Command& command, std::span<const std::string_view> args,
+  AclDecision check(const Command& command, std::span<const std::string_view> args, int db,
                     Keys* keys) const;
+  bool allows_database(int db) const { return !databases_ || databases_->contains(db); }
   // `flags`: KeyFlag, what is done to the key.
   bool allows_key(std::string_view key, uint16_t flags) const;
   // Every key that begins with the prefix may be used so.
@@ -99,15 +103,17 @@ class AclSelector {
   // `is_pattern`: of PSUBSCRIBE, which needs the very same pattern among the user's.
   bool allows_channel(std::string_view channel, bool is_pattern) const;
 
+  bool is_confined() const { return databases_.has_value(); }  // to some databases
   bool all_channels() const { return all_channels_; }
   const std::vector<std::string>& channels() const { return channels_; }
-  bool unrestricted() const { return all_commands_ && all_keys_ && all_channels_; }
+  bool unrestricted() const { return all_commands_ && all_keys_ && all_channels_ && !databases_; }
 
   // As ACL GETUSER shows them, and all of them as ACL LIST does.
-  std::string describe_commands() const;  // "-@all +get"
-  std::string describe_keys() const;      // "~a* %R~b*"
-  std::string describe_channels() const;  // "&news.*"
-  std::string describe() const;           // "~a* resetchannels &news.* -@all +get"
+  std::string describe_commands() const;   // "-@all +get"
+  std::string describe_keys() const;       // "~a* %R~b*"
+  std::string describe_channels() const;   // "&news.*"
+  std::string describe_databases() const;  // "db=1,2"
+  std::string describe() const;            // "~a* resetchannels &news.* -@all +get"
   // A rule whose end could not be told in describe(); empty if there is none. `enclosed`: that text
   // will stand in parentheses.
   std::string ambiguous_rule(bool enclosed) const;
@@ -128,6 +134,9 @@ class AclSelector {
   static uint8_t access_of(uint16_t key_flags);
   AclError add_keys(std::string_view rule);
   AclError add_channels(std::string_view pattern);
+  AclError set_databases(std::string_view list);
+  AclDecision check_databases(const Command& command, std::span<const std::string_view> args,
+                              int db) const;
   AclError add_command(std::string_view name);
   AclError remove_command(std::string_view name);
   AclError change_category(std::string_view name, bool allow);
@@ -143,6 +152,7 @@ class AclSelector {
   bool starts_from_all_ = false;  // the rules follow +@all, not -@all
   std::vector<KeyPattern> keys_;
   std::vector<std::string> channels_;
+  std::optional<std::set<int>> databases_;  // none: all
   CommandBits allowed_;
   std::vector<FirstArgument> first_arguments_;
   std::vector<std::string> rules_;  // "+get", "-@admin": those that matter, in order
@@ -169,12 +179,14 @@ class AclUser {
   AclError apply(std::string_view rule, bool all_channels);
 
   bool unrestricted() const { return unrestricted_; }
-  AclDecision check(const Command& command, std::span<const std::string_view> args) const;
-  bool check_key(std::string_view key, uint16_t flags) const;
+  // `db` is the database that the caller is in.
+  AclDecision check(const Command& command, std::span<const std::string_view> args,
+                    int db = 0) const;
+  bool check_key(std::string_view key, uint16_t flags, int db) const;
   bool check_channel(std::string_view channel, bool is_pattern) const;
   // Like check(), of a command that may also touch any key that begins with the prefix.
   bool check_with_prefix(const Command& command, std::span<const std::string_view> args,
-                         std::string_view prefix, uint16_t flags) const;
+                         std::string_view prefix, uint16_t flags, int db) const;
   // True if a subscription that `before` was allowed may be one that this user is not.
   bool lost_channels(const AclUser& before) const;
 

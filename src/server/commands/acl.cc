@@ -63,12 +63,13 @@ void reply_selector(CommandContext& c, const AclSelector& selector) {
   facts.text("commands", selector.describe_commands());
   facts.text("keys", selector.describe_keys());
   facts.text("channels", selector.describe_channels());
+  if (selector.is_confined()) facts.text("databases", selector.describe_databases());
 }
 
 void get_user(CommandContext& c) {
   const AclUser* user = c.server.front().access().acl().find(c.args[2]);
   if (user == nullptr) return c.reply.null();
-  c.reply.map(6);
+  c.reply.map(user->selectors()[0].is_confined() ? 7 : 6);
   c.reply.bulk("flags");
   const auto flags = user->flag_names();
   c.reply.set(flags.size());
@@ -79,7 +80,7 @@ void get_user(CommandContext& c) {
   c.reply.bulk("selectors");
   c.reply.array(user->selectors().size() - 1);
   for (size_t i = 1; i < user->selectors().size(); ++i) {
-    c.reply.map(3);
+    c.reply.map(user->selectors()[i].is_confined() ? 4 : 3);
     reply_selector(c, user->selectors()[i]);
   }
 }
@@ -94,7 +95,7 @@ void dry_run(CommandContext& c) {
   if (!command->arity_ok(call.size())) {
     return c.fail(errors::wrong_arity(command->full_name));
   }
-  const AclDecision decision = user->check(*command, call);
+  const AclDecision decision = user->check(*command, call, c.client.settings.db);
   if (decision.allowed()) return c.reply.ok();
   c.reply.bulk(acl_denial_text(decision, *user, *command, call, true));
 }

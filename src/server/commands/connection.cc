@@ -99,13 +99,13 @@ void hello(Call& c) {
   c.reply.set_protocol(static_cast<int>(protocol));
   const auto [mode, role] = c.client.greeting();
   const Facts facts{c.reply};
-  c.reply.map(7);
+  c.reply.map(role.empty() ? 6 : 7);
   facts.text("server", "redis");
   facts.text("version", kRedisVersion);
   facts.number("proto", static_cast<uint64_t>(protocol));
   facts.number("id", c.client.id());
   facts.text("mode", mode);
-  facts.text("role", role);
+  if (!role.empty()) facts.text("role", role);
   c.reply.bulk("modules");
   c.reply.array(0);
 }

@@ -221,8 +221,7 @@ void drop_indexes(CommandContext& c, Shard& shard) {
   const Catalog& catalog = shard.keyspace().catalog();
   c.observe(shard, catalog.indexes_at());
   while (!catalog.indexes().empty()) {
-    CommandContext::emit_on(shard,
-                            Effect::erase_index(std::string(catalog.indexes().begin()->first)));
+    shard.emit(Effect::erase_index(std::string(catalog.indexes().begin()->first)));
   }
 }
 

@@ -45,6 +45,12 @@ void gateway_features(CommandContext& c) {
   c.reply.integer(1);
 }
 
+void gateway_reads(CommandContext& c) {
+  if (lacks_login(c)) return;
+  GatewayLink::of(session_of(c), c.server).reads_replicas = true;
+  c.reply.ok();
+}
+
 // It needs no login, because some of a gateway's connections log in only later.
 void gateway_meet(CommandContext& c) {
   const Belonging own = c.server.hooks().belonging();
@@ -140,6 +146,8 @@ constexpr uint32_t kOfLink = (kBetweenGateways & ~kAdmin) | kNoAuth | kLoading |
 constexpr CommandSpec kGatewaySubcommands[] = {
     kClusterRows.row("features", 2, kOfLink, {}, gateway_features, "0.2.0", "O(1)",
                      "Says that the node knows the subcommands for a gateway's connections."),
+    kClusterRows.row("reads", 2, kOfLink, {}, gateway_reads, "0.3.0", "O(1)",
+                     "Lets replicas answer this connection's reads, once they are up to date."),
     kClusterRows.row("meet", 5, kOfLink, {}, gateway_meet, "0.3.0", "O(1)",
                      "Tells a gateway whose data this node has, and proves cluster.secret to it.",
                      "nonce proof previous-proof"),
@@ -174,9 +182,9 @@ constexpr CommandSpec kGatewaySubcommands[] = {
 constexpr CommandRows kSentinelRows{"sentinel", kCatConnection};
 constexpr uint32_t kDiscovers = kNoScript | kNoMulti | kLoading | kStale | kFast;
 
-constexpr CommandSpec sentinel_row(std::string_view name, bool of_master,
-                                   std::string_view summary) {
-  return kSentinelRows.row(name, of_master ? 3 : 2, kDiscovers, {}, ask_a_gateway, "0.2.0",
+constexpr CommandSpec sentinel_row(std::string_view name, bool of_master, std::string_view summary,
+                                   std::string_view since = "0.2.0") {
+  return kSentinelRows.row(name, of_master ? 3 : 2, kDiscovers, {}, ask_a_gateway, since,
                            "O(N) where N is the number of gateways", summary,
                            of_master ? "master-name" : "");
 }
@@ -186,8 +194,14 @@ constexpr CommandSpec kSentinelSubcommands[] = {
     sentinel_row("master", true, "Describes that gateway."),
     sentinel_row("masters", false, "Describes that gateway, in a list of one."),
     sentinel_row("sentinels", true, "Lists the other gateways."),
-    sentinel_row("replicas", true, "Returns an empty list."),
-    sentinel_row("slaves", true, "Returns an empty list."),
+    sentinel_row("replicas", true, "Lists the read ports of the gateways."),
+    sentinel_row("slaves", true, "Lists the read ports of the gateways."),
+    sentinel_row("get-primary-addr-by-name", true, "Returns the address of a healthy gateway.",
+                 "0.3.0"),
+    sentinel_row("primary", true, "Describes that gateway.", "0.3.0"),
+    sentinel_row("primaries", false, "Describes that gateway, in a list of one.", "0.3.0"),
+    kSentinelRows.row("reset", 3, kDiscovers | kAdmin, {}, ask_a_gateway, "0.3.0", "O(1)",
+                      "Forgets the gateways that are gone.", "pattern"),
     sentinel_row("ckquorum", true, "Fails unless this gateway reaches a majority."),
     sentinel_row("myid", false, "Returns the ID of this gateway."),
     kSentinelRows.help("0.2.0"),

@@ -75,15 +75,14 @@ struct Compiled {
 
 void adopt(Compiled& compiled) {
   for (Library& library : compiled.libraries) {
-    CommandContext::emit_on(*compiled.shard,
-                            Effect::put_library(library_image(library.name, library.code)));
+    compiled.shard->emit(Effect::put_library(library_image(library.name, library.code)));
     compiled.functions->adopt(std::move(library));
   }
 }
 
 void erase_libraries(Shard& shard) {
   if (shard.keyspace().catalog().libraries().empty()) return;
-  CommandContext::emit_on(shard, Effect::erase_library({}));
+  shard.emit(Effect::erase_library({}));
 }
 
 bool compile_new(std::string_view code, bool replace, Compiled* compiled, std::string* error) {
@@ -136,7 +135,7 @@ void delete_library(CommandContext& c) {
   for (Shard* shard : within->shards) {
     Functions& functions = functions_of(c, *shard);
     if (!shard->keyspace().catalog().libraries().contains(name)) continue;
-    CommandContext::emit_on(*shard, Effect::erase_library(name));
+    shard->emit(Effect::erase_library(name));
     functions.forget(name);
     found = true;
   }

@@ -40,7 +40,8 @@ std::string refusal_over_shards(const CommandContext& c, const ServerHooks& node
   }
   const AclUser& user = *c.client.user;
   if (command.full_name.starts_with("sort") && uses_unnamed_keys(command, args, 0) &&
-      !user.unrestricted() && !user.check_with_prefix(command, args, "", kKeyRO | kKeyAccess)) {
+      !user.unrestricted() &&
+      !user.check_with_prefix(command, args, "", kKeyRO | kKeyAccess, c.client.settings.db)) {
     return "ERR BY and GET options of SORT denied due to insufficient ACL permissions.";
   }
   return {};

@@ -47,7 +47,8 @@ Outcomes::Outcome outcome_of_exec(const CommandContext& c, const Outcomes& outco
   if (all.empty()) return {};
   if (all.size() == 1 && acts_for_others(c.client)) {
     for (const auto& [name, user] : c.server.front().access().acl().users()) {
-      if (user->id() == all[0].user && user->check_key(c.args[1], kKeyRO)) return all[0];
+      if (user->id() == all[0].user && user->check_key(c.args[1], kKeyRO, c.client.settings.db))
+        return all[0];
     }
   }
   return {Outcomes::Found::kForgotten, 0, {}};

@@ -51,7 +51,8 @@ class GatewayLink {
   void turn_away();
 
   RefusedWrites refused;
-  bool has_features = false;  // The gateway has asked for them, and so is of 0.2.0 or later.
+  bool reads_replicas = false;  // GATEWAY READS
+  bool has_features = false;    // The gateway has asked for them, and so is of 0.2.0 or later.
 
  private:
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);

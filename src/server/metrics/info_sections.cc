@@ -65,7 +65,9 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.gauge("redis_git_dirty", "", revision().ends_with("-dirty"),
           "1 if the program was built with uncommitted changes.");
   t.zero("redis_build_id");
-  t.line("redis_mode", process.cluster ? "cluster" : "standalone");
+  t.line("redis_mode", process.is_sentinel ? "sentinel"
+                       : process.cluster   ? "cluster"
+                                           : "standalone");
   t.line("server_name", "holdfast");
   t.line("holdfast_version", kHoldfastVersion);
   t.line("holdfast_revision", revision());
@@ -78,7 +80,8 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.gauge("process_id", "redis_process_id", process.facts.id, "ID of the process.");
   t.line("process_supervised", "no");
   t.line("run_id", process.run_id);
-  t.gauge("tcp_port", "", addresses.empty() ? 0 : addresses[0].port, "First port for clients.");
+  const uint16_t port = process.port != 0 || addresses.empty() ? process.port : addresses[0].port;
+  t.gauge("tcp_port", "", port, "First port for clients.");
   t.gauge("server_time_usec", "", now_us, "Unix time in microseconds.");
   t.gauge("uptime_in_seconds", "redis_uptime_in_seconds", up, "Seconds since the process started.");
   t.gauge("uptime_in_days", "", up / 86400, "Days since the process started.");
@@ -190,6 +193,8 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
             "Reads that found their key.");
   t.counter("keyspace_misses", "redis_keyspace_misses_total", stats.keyspace_misses,
             "Reads that did not find their key.");
+  t.counter("replica_reads", "holdfast_replica_reads_total", stats.replica_reads,
+            "Reads that this node has answered as a replica, in place of the primary.");
   t.gauge("pubsub_channels", "redis_pubsub_channels", more.channels, "Channels with subscribers.");
   t.gauge("pubsub_patterns", "redis_pubsub_patterns", more.patterns, "Patterns with subscribers.");
   t.gauge("pubsubshard_channels", "redis_pubsubshard_channels", more.shard_channels,
@@ -223,6 +228,8 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
             "Calls refused because the user may not access a key.");
   t.counter("acl_access_denied_channel", "redis_acl_access_denied_channel_total",
             stats.acl_denied_channel, "Calls refused because the user may not access a channel.");
+  t.counter("acl_access_denied_db", "redis_acl_access_denied_db_total", stats.acl_denied_database,
+            "Calls refused because the user may not access a database.");
   t.counter("client_query_buffer_limit_disconnections",
             "redis_client_query_buffer_limit_disconnections_total", clients.query_buffer_closed,
             "Clients disconnected for exceeding resp.query_buffer_bytes.");

@@ -24,6 +24,8 @@ struct InfoProcess {
   int64_t start_wall_ms = 0;
   bool cluster = false;
   std::string_view role;  // "storage", "gateway"
+  bool is_sentinel = false;
+  uint16_t port = 0;  // at which the client has come, unless that is one of the usual ports
 };
 void server_section(const InfoProcess& process, MetricSheet& t);
 void problem_figures(const std::vector<Problem>& problems, MetricSheet& t);

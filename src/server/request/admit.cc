@@ -5,6 +5,8 @@
 // counts as rejected and changes nothing.
 #include <string>
 
+#include "base/mutant.h"
+#include "replica/reads/reads.h"
 #include "replica/replica.h"
 #include "resp/protocol/refusals.h"
 #include "server/commands/scripting.h"
@@ -102,6 +104,45 @@ bool Session::may_wait_for_readers() const {
                                                            : BlockReason::kNone;
 }
 
+// --- reads at a replica ---
+
+bool Session::needs_newest() const { return of_gateway() && gateway->reads_replicas; }
+
+bool Session::suits_replica(const Command& command, const Route& route) const {
+  return command.suits_replicas && route.shard != nullptr && !route.spans && !route.crosses_slots &&
+         !in_multi && request.stage == NodeRequest::Stage::kNew && route.shard->shows_committed();
+}
+
+bool Session::waits_for_read_index(const Command& command, const Route& route, size_t end) {
+  if (!suits_replica(command, route) || is_confirmed(*route.shard, end) ||
+      !route.shard->reads().may_ask_primary() || mutant(Mutant::kSkipReadIndex)) {
+    return false;
+  }
+  server_.confirm_later(*route.shard, *this);
+  return true;
+}
+
+// A script may read any key, so any pledge stops it.
+bool Session::replica_answers(const Command& command, const ParsedRequest& parsed,
+                              const Route& route) {
+  if (!suits_replica(command, route)) return false;
+  Shard& shard = *route.shard;
+  if (!is_confirmed(shard, parsed.end) && !mutant(Mutant::kSkipReadIndex)) return false;
+  if (!server_.shards().in_cluster()) return true;
+  if (shard.reads().lacks_slot(static_cast<SlotId>(route.slot))) return false;
+  const auto& pledged = shard.reads().pledged_keys();
+  if (pledged.empty()) return true;
+  const auto args = args_of(parsed);
+  std::vector<FoundKey> keys;
+  if (command.has(kNoMandatoryKeys) || command.finds_keys() ||
+      !find_keys(command.spec, args, &keys)) {
+    return false;
+  }
+  return std::ranges::none_of(keys, [&](const FoundKey& key) {
+    return pledged.contains({static_cast<DbId>(settings.db), std::string(args[key.index])});
+  });
+}
+
 // --- refusals ---
 
 [[gnu::always_inline]] inline std::string_view Session::lack_of_room(const Command& command,
@@ -153,6 +194,10 @@ std::string Session::not_served(const Command& command, std::span<const std::str
       return std::string(errors::kNotServed);
     }
   }
+  // A script without keys would get its function from any copy, however old that is.
+  if (needs_newest() && route.shard == nullptr && command.suits_replicas) {
+    return std::string(errors::kNotServed);
+  }
   std::string reason;
   if (of_gateway()) reason = router.refusal_if_stranded(flags, command, route);
   if (reason.empty()) reason = router.not_served(reads_backups(), route, flags, command, args);
@@ -177,7 +222,8 @@ std::string Session::not_served(const Command& command, std::span<const std::str
 
 // Empty if the command may run, or be queued.
 std::string Session::refusal(const Command& command, std::span<const std::string_view> args,
-                             const Route& route, const WriteTag& number, Lock lock) {
+                             const Route& route, const WriteTag& number, Lock lock,
+                             bool stands_in) {
   if (source != nullptr && source->no_such_db && command.full_name != "select") {
     return std::string(errors::kDbIndex);
   }
@@ -191,7 +237,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   const uint32_t flags = effective_flags(command);
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
-  if (reason.empty() && may_be_elsewhere(command, route, number)) {
+  if (reason.empty() && !stands_in && may_be_elsewhere(command, route, number)) {
     reason = not_served(command, args, route, number);
   }
   if (!reason.empty()) return reason;
@@ -222,6 +268,9 @@ Session::Verdict Session::admit(const Command& command, const ParsedRequest& par
     // Nothing is worth waiting for at a shard without a majority.
     if (!of_gateway() || server_.router().refusal_if_stranded(flags, command, route).empty()) {
       if (server_.waits_for_lease(*this, command, route, parsed.end)) return {BlockReason::kLease};
+      if (needs_newest() && waits_for_read_index(command, route, parsed.end)) {
+        return {BlockReason::kLease};
+      }
       if (waits_for_move(command, route)) return {BlockReason::kMove};
       if (may_meet_locks(server_.shards(), route)) lock = lock_before(command, parsed, route);
       if (lock == Lock::kAwaited || is_held_back(route)) return {BlockReason::kLock};
@@ -231,11 +280,12 @@ Session::Verdict Session::admit(const Command& command, const ParsedRequest& par
       }
     }
   }
+  const bool stands_in = needs_newest() && replica_answers(command, parsed, route);
   if (parsed.traced) [[unlikely]] {
-    std::string reason = refusal(command, args, route, request.number, lock);
+    std::string reason = refusal(command, args, route, request.number, lock, stands_in);
     return {BlockReason::kNone, reason.empty() ? trace_refusal(command, route) : std::move(reason)};
   }
-  return {BlockReason::kNone, refusal(command, args, route, request.number, lock)};
+  return {BlockReason::kNone, refusal(command, args, route, request.number, lock, stands_in)};
 }
 
 }  // namespace holdfast

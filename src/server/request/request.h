@@ -26,7 +26,7 @@ enum class BlockReason : uint8_t {
   kNone,
   // The request stays in the buffer, and waits for:
   kPause,    // the end of CLIENT PAUSE
-  kLease,    // the primary to be sure that it is one
+  kLease,    // the primary to be sure that it is one, or a replica to have the read index
   kMove,     // the new owner of its slot
   kLock,     // keys that a transaction over shards has locked
   kTurn,     // a later turn
@@ -64,7 +64,7 @@ struct NodeRequest {
   };
   enum class Stage : uint8_t {
     kNew,
-    kReachesOut,  // It has a script, and has to begin anew over several shards.
+    kReachesOut,  // Its script has to begin anew, over several shards or at the primary.
     kAnswered,    // It was decided together with another, and only has to be dropped.
   };
 

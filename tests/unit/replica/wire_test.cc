@@ -130,7 +130,10 @@ std::vector<MessageBody> examples() {
           TransactionStep{std::make_shared<const std::string>("step")},
           Evict{3, 300},
           StoreIs{StoreFormat::kOf02, true},
-          CommitIs{at, CommitIs::kLost}};
+          CommitIs{at, CommitIs::kLost},
+          ReadIndex{300},
+          ReadIndexIs{300, 7, 1000},
+          KeysUsed{{{2, 5, "k"}}}};
 }
 
 }  // namespace
@@ -222,6 +225,12 @@ TEST_CASE("wire: the bytes of every message") {
       "0401",
       "48013900080000008877665544332211030000000000000005000000a57ad12c"
       "02ac02efbeadde03",
+      "48013a0002000000887766554433221103000000000000000500000075c005c3"
+      "ac02",
+      "48013b000500000088776655443322110300000000000000050000002a5b50ce"
+      "ac0207e807",
+      "48013c0007000000887766554433221103000000000000000500000060e15b99"
+      "0205016b010100",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);

@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "resp/acl/acl.h"
@@ -50,6 +51,8 @@ struct World {
         return "command";
       case AclReason::kKey:
         return "key " + std::to_string(decision.argument);
+      case AclReason::kDatabase:
+        return "database " + std::to_string(decision.argument);
       default:
         return "channel " + std::to_string(decision.argument);
     }
@@ -293,7 +296,7 @@ TEST_CASE("acl: keys beyond those that the arguments name") {
                                                       {"allkeys", true}}) {
     CAPTURE(rules);
     CHECK(world.set(rules) == "");
-    CHECK(world.acl.find("u")->check_with_prefix(get, call, "", kKeyAccess) == allowed);
+    CHECK(world.acl.find("u")->check_with_prefix(get, call, "", kKeyAccess, 0) == allowed);
   }
 }
 
@@ -353,6 +356,46 @@ TEST_CASE("acl: a user's text gives the same user, or is not kept (A1)") {
   World w;
   REQUIRE(w.set("on", "").empty());
   CHECK(w.acl.why_not_saved().starts_with("a user without a name"));
+}
+
+TEST_CASE("acl: a user is confined to databases, whichever argument names them") {
+  World world;
+  REQUIRE(world.set("on ~* +@all db=2,1,2").empty());
+  const AclUser& user = *world.acl.find("u");
+  CHECK(user.describe().ends_with(" db=1,2 +@all"));
+  CHECK(user.selectors()[0].rule_newer_than(StoreFormat::kOf02) == "db=1,2");
+  const std::tuple<int, std::string_view, std::string_view> cases[] = {
+      {1, "get k", "ok"},
+      {0, "get k", "database 0"},
+      {0, "dbsize", "database 0"},
+      {0, "eval x 0", "database 0"},
+      {0, "ft.search i *", "database 0"},
+      {0, "ping", "ok"},
+      {0, "select 2", "ok"},
+      {1, "select 3", "database 1"},
+      {1, "select 99", "ok"},  // SELECT refuses it.
+      {0, "swapdb 1 2", "ok"},
+      {1, "swapdb 1 0", "database 2"},
+      {1, "move 0 2", "ok"},
+      {1, "move k 0", "database 2"},
+      {0, "move k 1", "database 0"},
+      {1, "copy db 0", "ok"},
+      {1, "copy a b replace db 0", "database 5"},
+      {1, "copy a b db 2 db 0", "database 6"},
+      {0, "copy a b db 1", "database 0"},
+      {1, "flushdb", "ok"},
+      {1, "flushall", "database 0"},
+      {1, "monitor", "database 0"},
+  };
+  for (const auto& [db, call, wanted] : cases) {
+    INFO(std::string(call));
+    const auto args = split(call);
+    const Command& command = *world.table.find(args[0]);
+    CHECK(World::text(user.check(command, args, db)) == wanted);
+  }
+  for (const std::string_view wrong : {"db=", "db=1,", "db=,1", "db=1,,2", "db=a", "db=-1"}) {
+    CHECK(AclSelector(world.acl.commands(), true).apply(wrong) != AclError::kNone);
+  }
 }
 
 }  // namespace holdfast::acl_user_test

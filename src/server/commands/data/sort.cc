@@ -127,7 +127,8 @@ bool may_use_pattern(CommandContext& c, std::string_view option, std::string_vie
     return refuse(c, "ERR " + std::string(option) + " option of SORT denied in cluster mode.");
   }
   const AclUser& user = *c.client.user;
-  if (user.unrestricted() || user.check_with_prefix(c.command, c.args, "", kKeyRO | kKeyAccess)) {
+  if (user.unrestricted() ||
+      user.check_with_prefix(c.command, c.args, "", kKeyRO | kKeyAccess, c.client.settings.db)) {
     return true;
   }
   return refuse(c, "ERR " + std::string(option) +

@@ -40,7 +40,7 @@ std::optional<Within> begin_on_indexes(CommandContext& c, bool directly) {
 bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t key_flags) {
   const AclUser& user = *c.client.user;
   for (const std::string& prefix : index.shortest_prefixes) {
-    if (user.unrestricted() || user.check_with_prefix(c.command, c.args, prefix, key_flags))
+    if (user.unrestricted() || user.check_with_prefix(c.command, c.args, prefix, key_flags, 0))
       continue;
     return refuse(c, fmt::format("NOPERM User {} may not {} all keys of this index, which match {}",
                                  user.name(), (key_flags & kKeyDelete) != 0 ? "write" : "read",
@@ -158,6 +158,7 @@ bool IndexCall::catch_up() {
 
 bool IndexCall::complete(search::Index& index) {
   if (!catch_up(index)) return false;
+  if (!index.complete() && c_.stands_in()) throw AskPrimary{};  // Its index may be there by now.
   // No turn ends within a transaction, so the indexes that it builds and drops would pile up.
   if (!may_pause() && !index.complete()) c_.server.indexing().of(shard_of(index)).free_dropped();
   while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {

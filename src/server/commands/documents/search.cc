@@ -250,6 +250,7 @@ void ft_aggregate(CommandContext& c) {
     parsed.narrow(search::RowsWish::decode(*parsed.request.wish).value_or(search::RowsWish()));
   });
   if (plan == nullptr) return;
+  if (plan->cursor && c.stands_in()) throw AskPrimary{};  // FT.CURSOR goes there.
   run_on_index(c, plan->request.timeout_ms, [&](IndexCall& call) {
     call.progress().plan = plan;
     if (c.within != nullptr && !plan->request.wish) return search_and_reply(c, call, plan->request);

@@ -1,0 +1,146 @@
+// See reads.h.
+#include "replica/reads/reads.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "replica/transactions/steps.h"
+
+namespace holdfast {
+
+void Reads::confirm_lead(Done done) {
+  at_core_.emplace(++last_token_, std::move(done));
+  host_.replica.step(ReadAsked{last_token_});
+}
+
+void Reads::confirm(Done done) {
+  if (host_.serves) return confirm_lead(std::move(done));
+  next_.push_back(std::move(done));
+  if (asked_.empty()) ask_primary();
+}
+
+void Reads::on_ready(uint64_t token, bool ok) {
+  const auto asked = at_core_.extract(token);
+  if (!asked.empty()) asked.mapped()(ok);
+}
+
+void Reads::receive(const Message& message) {
+  const ReplicaCore& core = host_.replica.core();
+  if (const auto* question = std::get_if<ReadIndex>(&message.body)) {
+    answer(message.from, question->number);
+  } else if (const auto* used = std::get_if<KeysUsed>(&message.body)) {
+    if (host_.serves) take(*used);
+  } else if (message.epoch == core.epoch() && message.from == core.leader()) {
+    take(std::get<ReadIndexIs>(message.body));
+  }
+}
+
+// --- the read index ---
+
+bool Reads::may_ask_primary() const {
+  const ReplicaCore& core = host_.replica.core();
+  const bool has_rested = host_.reactor.clock().mono_ns() >= rests_until_ns_;
+  return core.role() == Role::kBackup && host_.hooks.knows_read_index(core.leader()) &&
+         has_rested && (!asked_.empty() || host_.committed.last.seq >= index_);
+}
+
+// Questions are numbered by the clock, so that an answer to an earlier process fits none.
+void Reads::ask_primary() {
+  HF_ASSERT(asked_.empty() && !next_.empty());
+  const bool may_ask = may_ask_primary();
+  asked_.swap(next_);
+  if (!may_ask) return end_question(false);
+  question_ = std::max(question_ + 1, static_cast<uint64_t>(host_.reactor.clock().boot_ns()));
+  index_ = 0;
+  patience_ = host_.reactor.run_after(kPatienceMs, lifetime_.guard([this] {
+    patience_ = 0;
+    end_question(false);
+  }));
+  host_.replica.send(ReadIndex{question_}, host_.replica.core().leader());
+}
+
+void Reads::answer(const Member& asker, uint64_t question) {
+  confirm_lead([this, asker, question](bool leads) {
+    const Seq index = leads && host_.serves ? host_.committed.last.seq : 0;
+    host_.replica.send(ReadIndexIs{question, index, host_.reactor.clock().wall_ms()}, asker);
+  });
+}
+
+// With a slow clock, this replica would show keys that have expired at the primary.
+void Reads::take(const ReadIndexIs& answer) {
+  constexpr int64_t kMaxSkewMs = 100;
+  if (asked_.empty() || answer.number != question_ || index_ != 0) return;
+  const bool is_slow = answer.wall_ms - kMaxSkewMs > host_.reactor.clock().wall_ms();
+  if (answer.index == 0 || is_slow) return end_question(false);
+  index_ = answer.index;
+  on_applied();
+}
+
+void Reads::on_applied() {
+  if (!asked_.empty() && index_ != 0 && host_.committed.last.seq >= index_) end_question(true);
+}
+
+void Reads::end_question(bool ok) {
+  host_.reactor.cancel(std::exchange(patience_, 0));
+  const int64_t now_ns = host_.reactor.clock().mono_ns();
+  if (!ok && now_ns >= rests_until_ns_) rests_until_ns_ = now_ns + kRestNs;
+  const std::vector<Done> answered = std::exchange(asked_, {});
+  if (!next_.empty()) ask_primary();
+  for (const Done& done : answered) done(ok);
+}
+
+// --- what a replica cannot answer ---
+
+bool Reads::lacks_slot(SlotId slot) const {
+  const Holdings& holdings = host_.keyspace.catalog().holdings();
+  return host_.keyspace.hides(slot) || (holdings.known && !holdings.has(slot));
+}
+
+const std::set<std::pair<DbId, std::string>>& Reads::pledged_keys() {
+  const Seq applied = host_.committed.last.seq;
+  if (std::exchange(pledged_at_, applied) == applied) return pledged_;
+  pledged_.clear();
+  if (mutant(Mutant::kReplicaPastPledge)) return pledged_;
+  for (const auto& [name, bytes] : host_.keyspace.catalog().transactions()) {
+    const std::optional<AttemptId> attempt = AttemptId::parse(name);
+    HF_ASSERT(attempt.has_value());
+    PledgeRecord record;
+    if (attempt->home == host_.replica.core().options().shard || !decode(bytes, &record)) continue;
+    for (LockedKey& key : record.keys) {
+      if (key.exclusive) pledged_.emplace(key.db, std::move(key.name));
+    }
+  }
+  return pledged_;
+}
+
+// --- keys that are in use ---
+
+void Reads::note_use(DbId db, const Object& object) {
+  constexpr int64_t kTellMs = 100;
+  if (object.key().size() > KeysUsed::kMaxKeyBytes) return;
+  if (used_.keys.empty())
+    host_.reactor.run_after(kTellMs, lifetime_.guard([this] { tell_uses(); }));
+  const uint8_t frequency = host_.keyspace.use_clock().frequency(object.access());
+  used_.keys.push_back({db, frequency, std::string(object.key())});
+  if (used_.keys.size() == KeysUsed::kMaxKeys) tell_uses();
+}
+
+void Reads::tell_uses() {
+  KeysUsed used = std::exchange(used_, {});
+  const ReplicaCore& core = host_.replica.core();
+  if (!used.keys.empty() && core.role() == Role::kBackup &&
+      host_.hooks.knows_read_index(core.leader())) {
+    host_.replica.send(std::move(used), core.leader());
+  }
+}
+
+void Reads::take(const KeysUsed& used) {
+  Keyspace& keyspace = host_.keyspace;
+  for (const KeysUsed::Key& key : used.keys) {
+    Object* object = keyspace.find(key.db, keyspace.key(key.name));
+    if (object != nullptr) keyspace.use_clock().note_use_elsewhere(*object, key.frequency);
+  }
+}
+
+}  // namespace holdfast
