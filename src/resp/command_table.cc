@@ -118,7 +118,8 @@ bool may_walk_pages(const CommandSpec& spec) {
 
 bool suits_a_replica(const CommandSpec& spec) {
   if ((spec.flags & (kReadonly | kBlocking | kAdmin)) != kReadonly) return false;
-  if (is_one_of(spec.name, {"hscan", "sscan", "zscan", "touch", "freq", "idletime", "usage"})) {
+  if (is_one_of(spec.name, {"hscan", "sscan", "zscan", "touch", "freq", "idletime", "usage",
+                            "consumers", "stream"})) {
     return false;
   }
   return spec.keys[0].has_keys() || is_one_of(spec.name, {"ft.search", "ft.aggregate"});

@@ -38,7 +38,7 @@ int Session::next_database() const {
 
 // A gateway's connection begins in its client's database, and returns there after a transaction.
 bool Session::follows_its_client() const {
-  const bool greets = last_command != nullptr && last_command->full_name == "gateway|meet";
+  const bool greets = last_command != nullptr && last_command->full_name == "gateway|features";
   return of_gateway() && (greets || in_multi);
 }
 

@@ -57,6 +57,33 @@ def test_each_way_reads_at_the_replica_and_sees_the_last_write():
         check_equal(at_replica(port, readonly, "GET", "n"), b"other")
 
 
+def test_what_a_replica_leaves_to_the_primary_is_answered_there():
+    with replica_of_group("gateway.retry_ms=0") as (group, replica, writer, reader), \
+            Client(group.ports[group.primary()]) as primary:
+        primary("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        writer("SET", "expired", 1, "PX", 1)
+        time.sleep(0.01)
+        check_equal(reader("GET", "expired"), None)
+        sha = writer("SCRIPT", "LOAD", "return 1")
+        check_equal(at_replica(group.ports[replica], reader, "EVALSHA", sha, 1, "k"), 1)
+        writer("SCRIPT", "FLUSH")
+        check(reader.error("EVALSHA", sha, 1, "k").startswith("NOSCRIPT"), "a flushed script")
+
+
+def test_a_script_that_failed_at_the_replica_may_be_sent_again():
+    script = "redis.call('GET', KEYS[1]) return redis.error_reply('TRYAGAIN later')"
+    with replica_of_group() as (group, replica, writer, reader), \
+            Client(group.ports[group.primary()]) as primary:
+        primary("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        writer("SET", "cold", "x" * 200_000)
+        at_replica(group.ports[replica], reader, "STRLEN", "cold")
+        writer("SET", "expired", 1, "PX", 1)
+        primary("SAVE")
+        primary("DEBUG", "COOL")
+        gone, failed = reader.pipeline([("GET", "expired"), ("EVAL", script, 1, "cold")])
+        check(gone is None and "later" in str(failed), f"{gone}, {failed}")
+
+
 def test_a_replica_that_has_slept_shows_nothing_old():
     with replica_of_group() as (group, replica, writer, reader):
         process = group.servers[replica].process

@@ -304,7 +304,7 @@ def check_confined(port, forms, user):
         faults += [(way, form.words, answer[:200]) for form, answer in zip(of_data, answers)
                    if not REFUSAL.search(answer)]
     for words in (["SELECT", 0], ["SWAPDB", 1, 0], ["MOVE", "k", 0], ["COPY", "k", "c", "DB", 0],
-                  ["FLUSHALL"], ["FT.SEARCH", "i", "*"]):
+                  ["FLUSHALL"], ["FT.SEARCH", "i", "*"], ["CLIENT", "TRACKING", "ON", "BCAST"]):
         for way, wrap in WAYS.items():
             answer = talk(connect, [login, ["SELECT", 1], ["SET", "k", 1], *wrap(words)])
             if b"classified" in answer or not re.search(rb"-(NOPERM|ERR|EXECABORT)", answer):
@@ -329,6 +329,10 @@ def test_a_user_is_confined_to_its_databases():
             c("AUTH", "local-db", "pw")
             check(all("database" in c.error(*words) for words in [("SELECT", 2), ("GET", "k")]), "")
             check_equal([c("SELECT", 1), c("GET", "k")], ["OK", b"1"])
+            check_equal([c("MULTI"), c("GET", "k"), c("EXEC")], ["OK", "QUEUED", [b"1"]])
+        with Client(gateway) as c:
+            c("AUTH", "local-db", "pw")
+            check_equal([c("MULTI"), c("SELECT", 1), c("GET", "k"), c("EXEC")][-1], ["OK", b"1"])
         check("NOPERM" in Page(http).log_in("local-db", "pw").try_run(f"GET {HIDDEN[0]}")[1], "")
 
 

@@ -62,7 +62,8 @@ def test_each_port_says_what_it_is():
             check_equal([info(replica)["role"], replica("HELLO", 3)["role"],
                          sentinel("HELLO", 3)["mode"]], ["slave", b"replica", b"sentinel"])
             ask(group.gateways[other], "SET", "k", "v")
-            check(replica.error("SET", "k", 1).startswith("READONLY"), "a write")
+            for words in ("SET", "k", 1), ("WAL", "DROP", "w"), ("REPLICAOF", "NO", "ONE"):
+                check(replica.error(*words).startswith("READONLY"), str(words))
             check_equal(replica("EVAL", "return redis.call('GET', KEYS[1])", 1, "k"), b"v")
             replica.error("EVAL", "return redis.call('DEL', KEYS[1])", 1, "k")
             check_equal(replica("GET", "k"), b"v")

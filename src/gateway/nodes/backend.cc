@@ -302,11 +302,11 @@ void Backend::write_greeting() {
     add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
   }
   if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
+  if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   if (options_.reads_replicas) add({"GATEWAY", "READS"}, Greeting::kOptional);
   nonce_ = std::to_string(++context_.nonce);
   greeting_ += context_.deployment.request(nonce_);
   greetings_.insert(greetings_.begin(), Greeting::kMeet);
-  if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   if (!options_.setup.empty()) greetings_.insert(greetings_.begin(), Greeting::kRequired);
   greeting_ += options_.setup;
 }

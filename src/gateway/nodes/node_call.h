@@ -76,8 +76,8 @@ enum class LinkUse : uint8_t {
   kLogin,   // tries a password, so it logs in as nobody
   kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
   kMonitor,
-  kItself,   // the gateway acts for itself, after it has checked the client's rights
-  kOutcome,  // The gateway asks in its own name what became of an EXEC, in the client's database.
+  kItself,            // the gateway acts for itself, after it has checked the client's rights
+  kItselfInDatabase,  // The gateway asks in its own name, but in the client's database.
 };
 
 // What CLIENT CACHING has said about the next command. kLost is a YES that the node is not told.

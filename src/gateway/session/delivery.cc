@@ -399,6 +399,7 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
   if (call.at_nearest && refusal.kind != RefusalKind::kApart) {
     return send_to_primary(call, line.starts_with(kUnreachableNode));
   }
+  if (call.at_nearest) ++nodes_.context.stats.sent_to_primary;
   // The home of a request over several shards refuses it when another of its nodes is replaced.
   if (call.apart() && refusal.kind == RefusalKind::kLater && has_held_too_often(call)) {
     return end_held(call);
@@ -455,8 +456,9 @@ void Delivery::ask_outcome(NodeCall& call) {
   call.runs = CallScripts::kNone;
   call.watching = Watching::kAsksOutcome;
   // Only an administrator is told another user's reply, and a shared "default" may be none.
-  call.use = client_.front.access().shared().key.empty() ? LinkUse::kNone : LinkUse::kOutcome;
-  if (call.use == LinkUse::kOutcome) call.pace = Pace::kLong;
+  call.use =
+      client_.front.access().shared().key.empty() ? LinkUse::kNone : LinkUse::kItselfInDatabase;
+  if (call.use == LinkUse::kItselfInDatabase) call.pace = Pace::kLong;
 }
 
 void Delivery::end_lost_script(NodeCall& call) {
@@ -525,6 +527,7 @@ bool Delivery::read_too_early(NodeCall& done) {
            ((done.at_nearest && call->slot == done.slot) || share_a_key(*call, done));
   });
   if (!overtook) return false;
+  done.error = CallError::kNone;
   done.refused_ns = 0;  // its own time for retries begins when the other's is over
   wait_for_retry(done, done.at_nearest ? RefusalKind::kMoved : RefusalKind::kLater,
                  "TRYAGAIN An earlier command is still to be carried out");
@@ -569,7 +572,11 @@ void Delivery::give_up(NodeCall& call) {
 bool Delivery::resend(NodeCall& call, int64_t now_ns) {
   const bool turned_away = call.refused == RefusalKind::kApart;
   const int64_t limit_ns = nodes_.options().gateway_retry_ms * kNsPerMs;
-  const bool is_late = !turned_away && (call.fails_fast || now_ns - call.refused_ns > limit_ns);
+  // Even with no time for retries, a read gets from the nearest copy to the primary.
+  const bool has_time =
+      now_ns - call.refused_ns <= limit_ns ||
+      (reads_nearest_ && call.attempts == 0 && call.refused == RefusalKind::kMoved);
+  const bool is_late = !turned_away && (call.fails_fast || !has_time);
   if (call.overtaken || is_late) {
     if (call.lost()) {
       close_unknown("nobody could be asked in time");

@@ -12,7 +12,7 @@ namespace holdfast {
 namespace {
 
 bool carries_commands(LinkUse use) {
-  return use == LinkUse::kCommands || use == LinkUse::kReads || use == LinkUse::kOutcome;
+  return use == LinkUse::kCommands || use == LinkUse::kReads || use == LinkUse::kItselfInDatabase;
 }
 
 bool has_clients_protocol(LinkUse use) {
@@ -55,7 +55,7 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
   } else if (use == LinkUse::kItself) {
     how.login = BackendOptions::Login::kItself;
     how.answers_refusal = true;
-  } else if (use == LinkUse::kOutcome) {
+  } else if (use == LinkUse::kItselfInDatabase) {
     how.login = BackendOptions::Login::kItself;
     how.database = client_.settings.db;
   } else if (use == LinkUse::kReads) {

@@ -15,6 +15,19 @@
 #include "resp/redact.h"
 
 namespace holdfast {
+namespace {
+
+// An operator's command would act on the primary or on all nodes, so it counts unless it only
+// looks.
+bool changes_something(const Command& command) {
+  constexpr std::string_view kLooks[] = {"config|get",  "client|list",     "client|no-evict",
+                                         "slowlog|get", "slowlog|len",     "latency|latest",
+                                         "monitor",     "latency|history", "latency|histogram"};
+  if (command.has(kWrite) || command.full_name == "script|flush") return true;
+  return command.has(kAdmin) && std::ranges::count(kLooks, command.full_name) == 0;
+}
+
+}  // namespace
 
 // --- the checks ---
 
@@ -63,9 +76,11 @@ const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* 
 inline bool GatewaySession::may_read_nearest(const ClientRequest& request) const {
   const bool wants =
       settings.reads_backups || port == GatewayPort::kRead || nodes.options().gateway_reads_nearest;
-  return wants && request.command->suits_replicas && request.plan->route != CommandRoute::kHere &&
-         !request.queued && !request.traced && tracking == nullptr && !links.watch.is_on() &&
-         nodes.are_holdfast();
+  if (!wants || !request.command->suits_replicas) return false;
+  const bool has_no_shard =
+      !nodes.topology.unsharded && request.command->has(kNoMandatoryKeys) && request.args[2] == "0";
+  return !has_no_shard && request.plan->route != CommandRoute::kHere && !request.queued &&
+         !request.traced && tracking == nullptr && !links.watch.is_on() && nodes.are_holdfast();
 }
 
 // `request` has only `raw` and `last` so far.
@@ -89,7 +104,7 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
     refuse(command, reason);
     return Verdict::kAnswered;
   }
-  if (port == GatewayPort::kRead && command->has(kWrite)) [[unlikely]] {
+  if (port == GatewayPort::kRead && changes_something(*command)) [[unlikely]] {
     refuse(command, errors::kFollows);
     return Verdict::kAnswered;
   }
@@ -244,7 +259,10 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
   }
   if (request.plan->script == ScriptUse::kBySha && request.scripts.empty()) {
     co_await find_script(*this, request, request.args[1]);
-    note_script(*this, request);
+    if (!note_script(*this, request) && may_read_nearest(request)) {
+      co_await all_answered();
+      delivery.choose_copy(false);  // A replica may still have a script that was flushed.
+    }
   }
   if (has_handler(request)) {
     co_await request.plan->here(*this, request);
@@ -383,10 +401,15 @@ Async<std::string> GatewaySession::denial(ClientRequest& request, bool fails_fas
   std::string question;
   append_command(&question, words);
   Question how = as_gateway();
+  if (how.use == LinkUse::kItself && settings.db != 0) how.use = LinkUse::kItselfInDatabase;
   how.fails_fast = fails_fast;
   const std::string verdict = co_await ask(std::move(question), how);
   ReplyElement said;
   request.permitted = ReplyCursor(verdict).next(&said) && said.kind == '+';
+  // A queued SELECT was permitted, but the node has judged by the database from before it.
+  request.permitted |=
+      transaction.database() != settings.db &&
+      said.text.find("no permissions to access database") != std::string_view::npos;
   if (request.permitted) co_return std::string();
   co_return (said.is_error() ? "" : "NOPERM ") + std::string(said.text);
 }

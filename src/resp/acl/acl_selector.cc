@@ -313,6 +313,10 @@ AclDecision AclSelector::check_databases(const Command& command,
                                          std::span<const std::string_view> args, int db) const {
   const std::string_view name = command.full_name;
   if (reaches_all_databases(command)) return {AclReason::kDatabase, 0};
+  const auto is_bcast = [](std::string_view word) { return equals_ignoring_case(word, "bcast"); };
+  if (name == "client|tracking" && std::ranges::any_of(args, is_bcast)) {
+    return {AclReason::kDatabase, 0};
+  }
   if (uses_own_database(command) && !allows_database(db)) return {AclReason::kDatabase, 0};
   for (size_t i = 1; i < args.size(); ++i) {
     const bool names = name == "select" || name == "swapdb" || (name == "move" && i == 2) ||

@@ -248,6 +248,7 @@ TEST_CASE("redis.conf rewrite: every option survives it") {
         o.tls.cert_file = o.tls.ca_file = "/etc/x.crt";  // without them it means nothing
       }
       if (each.name == "cluster.previous_secret") o.cluster_secret = "new";
+      if (each.name == "gateway.read_port" || each.name == "sentinel.port") o.gateway_port = 7380;
       for (const char* value : {"5000000", "error", "json", "no", "yes", "640", "a \"'#: b",
                                 "pubsub 1 2 3", "localhost", "h:1", "7=h:1/2"}) {
         const std::string before = each.get(o);
