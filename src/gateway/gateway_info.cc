@@ -257,6 +257,11 @@ void own_memory_figure(uint64_t bytes, MetricSheet& t) {
           "Memory of the gateway itself. In its INFO, used_memory is the sum of the nodes.");
 }
 
+void port_figures(const Options& options, MetricSheet& t) {
+  t.gauge("sentinel_port", "", options.sentinel_port, "The gateway's sentinel.port; 0: none.");
+  t.gauge("read_port", "", options.gateway_read_port, "The gateway's read port; 0: none.");
+}
+
 void replica_section(const Address& master, MetricSheet& t) {
   t.line("role", "slave");
   t.line("master_host", master.host);
@@ -294,6 +299,7 @@ MetricSheet metrics_reference() {
   add_server_metrics(nullptr, sheet, [&sheet] {
     sheet.section("Gateway");
     own_memory_figure(0, sheet);
+    port_figures({}, sheet);
     gateway_section({}, {}, sheet);
   });
   return sheet;
@@ -332,8 +338,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     server_section({&clients(), hooks_.process, run_id_, start_wall_ms_, is_cluster, "gateway",
                     is_sentinel, number},
                    t);
-    t.gauge("sentinel_port", "", options_.sentinel_port, "The gateway's sentinel.port; 0: none.");
-    t.gauge("read_port", "", options_.gateway_read_port, "The gateway's read port; 0: none.");
+    port_figures(options_, t);
   }
   if (is_sentinel) {
     if (t.section("Sentinel")) sentinel_section(*asker, t);

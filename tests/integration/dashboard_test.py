@@ -124,10 +124,10 @@ def test_a_key_that_a_problem_quotes_does_not_choose_the_remedy():
                     if "not locked" in problem]
 
         def grows(c):
-            c.pipeline([("HSET", "not locked", next(fields), "x" * 100_000) for _ in range(20)])
+            c.pipeline([("ZADD", "not locked", 0, f"{next(members):x>100000}") for _ in range(20)])
             return remedies()
 
-        fields = itertools.count()
+        members = itertools.count()
         with cluster.client(cluster.healthy(), 20) as c:
             remedy = wait_for("the problem", lambda: grows(c))[0]
         check(remedy.startswith("Raise memory.limit"), remedy)

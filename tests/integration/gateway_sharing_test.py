@@ -59,11 +59,11 @@ def test_a_cold_value_holds_up_only_its_caller():
             Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}") as gateway, \
             gateway.client() as c, gateway.client() as other:
         for first in range(0, 150_000, 1000):
-            c("HSET", "hash", *(word for n in range(first, first + 1000) for word in (n, n)))
+            c("ZADD", "scores", *(word for n in range(first, first + 1000) for word in (n, n)))
         for n in range(200):
             c("SET", n, noise)
         wait_for("memory within the limit", lambda: int(info(node)["used_memory"]) <= 64 << 20)
-        c.send("HEXISTS", "hash", 7)
+        c.send("ZRANK", "scores", 1)
         passed = 0
         while not has_reply(c):
             other("GET", "other")

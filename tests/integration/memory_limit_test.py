@@ -128,23 +128,24 @@ def test_refused_when_nothing_can_be_freed():
         server.stop()
 
 
-def test_a_hash_that_outgrows_the_limit_is_refused():
-    """It is not written to the device and read back for each further field."""
+def test_a_sorted_set_that_outgrows_the_limit_is_refused():
+    """It is not written to the device and read back for each further member."""
     with Server(f"memory.limit={LIMIT_MB}mb") as server, server.client(timeout=60) as c:
         names = itertools.count()
 
         def adds():
-            return isinstance(c.pipeline([some_fields("sessions", names)])[0], int)
+            words = (word for _ in range(200) for word in (0, b"%d" % next(names) + NOISE[:VALUE]))
+            return isinstance(c.pipeline([("ZADD", "sessions", *words)])[0], int)
 
         def refused_for_its_size():  # right at the limit, the buffers of the moment decide
             while adds():
-                assert c("HLEN", "sessions") * VALUE < 1.1 * (LIMIT_MB << 20), "it is too large"
+                assert c("ZCARD", "sessions") * VALUE < 1.1 * (LIMIT_MB << 20), "it is too large"
             problem = rb'a single value of \S+ \(key "sessions"\)'
             return not adds() and re.search(problem, c("INFO", "health"))
         wait_for("OOM, and a problem that says why", refused_for_its_size)
-        fields = c("HKEYS", "sessions")
-        check(len(fields) * VALUE > LIMIT_MB << 19, f"only {len(fields)} fields were taken")
-        check_equal(c("HDEL", "sessions", *fields[::2]), len(fields[::2]), "deleting goes on")
+        count = c("ZCARD", "sessions")
+        check(count * VALUE > LIMIT_MB << 19, f"only {count} members were taken")
+        check_equal(c("ZREMRANGEBYRANK", "sessions", 1, count // 2), count // 2, "deleting goes on")
         wait_for("room", adds)
 
 

@@ -56,7 +56,7 @@ INDIRECT = [
 REFUSAL = re.compile(
     rb"-.*(NOPERM|ACL|MOVED|CROSSSLOT|CLUSTERDOWN|not possible|not allowed|TRACE takes|"
     rb"previous errors|unknown (sub)?command|wrong number of arguments|keeps no data|"
-    rb"spans all shards|When using MIGRATE KEYS|READONLY|from read-only scripts)")
+    rb"spans all shards|When using MIGRATE KEYS|READONLY|from read-only scripts|with write flag)")
 
 Form = collections.namedtuple("Form", "name words kind flags categories")
 

@@ -228,8 +228,8 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
             "Calls refused because the user may not access a key.");
   t.counter("acl_access_denied_channel", "redis_acl_access_denied_channel_total",
             stats.acl_denied_channel, "Calls refused because the user may not access a channel.");
-  t.counter("acl_access_denied_db", "redis_acl_access_denied_db_total", stats.acl_denied_database,
-            "Calls refused because the user may not access a database.");
+  t.counter("acl_access_denied_db", "holdfast_acl_access_denied_db_total",
+            stats.acl_denied_database, "Calls refused because the user may not access a database.");
   t.counter("client_query_buffer_limit_disconnections",
             "redis_client_query_buffer_limit_disconnections_total", clients.query_buffer_closed,
             "Clients disconnected for exceeding resp.query_buffer_bytes.");

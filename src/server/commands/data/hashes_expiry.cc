@@ -66,7 +66,10 @@ bool parse_field_time(CommandContext& c, size_t i, int64_t base_ms, int64_t unit
 // whatever the memory, so they are refused only once the limit has been passed by far.
 bool refuses_to_keep(CommandContext& c, const Lookup& hash, FieldArguments named) {
   if (!hash || !c.server.memory().is_far_over() || !c.keyspace().parts().cools()) return false;
-  const bool could_leave = hash.object->has_ref() || paged_table(hash.collection()) != nullptr;
+  const bool could_leave =
+      paged_table(hash.collection()) != nullptr ||
+      (hash.object->has_ref() &&
+       collection_type(ObjectType::kHash).memory(hash.collection()) >= ColdObjects::kMinBytes);
   if (!could_leave || c.from_source()) return false;
   LiveFields fields(c, hash.object);
   const auto begins = [&fields](std::string_view field) { return fields.expiry(field) == 0; };
