@@ -33,6 +33,7 @@ MemoryLimit::Host Server::memory_host() {
     if (all + padding <= exact_above) return {all, all, padding};
     // The allocator keeps free pages for a fixed time, so fast writes leave many of them.
     hooks_.trim_memory(trim_mark(options_.memory_limit));
+    executor_.operands();  // This frees a large buffer, which a refused write would never get to.
     const WorkMemory work = work_memory(*this);
     const uint64_t most = options_.memory_limit / kVolumesShare;
     if (hooks_.volumes != nullptr && work.volumes > most) {
