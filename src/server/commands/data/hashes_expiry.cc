@@ -68,7 +68,7 @@ bool refuses_to_keep(CommandContext& c, const Lookup& hash, FieldArguments named
   if (!hash || !c.server.memory().is_far_over() || !c.keyspace().parts().cools()) return false;
   const bool could_leave =
       paged_table(hash.collection()) != nullptr ||
-      (hash.object->has_ref() &&
+      (hash.object->has_ref() && hash_next_expiry_ms(hash.collection()) == kNoFieldExpires &&
        collection_type(ObjectType::kHash).memory(hash.collection()) >= ColdObjects::kMinBytes);
   if (!could_leave || c.from_source()) return false;
   LiveFields fields(c, hash.object);
