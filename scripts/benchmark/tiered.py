@@ -320,7 +320,8 @@ def fields(options: argparse.Namespace, directory: pathlib.Path) -> list[str]:
         wait_for("Kvrocks", lambda: "PONG" in server.cli("PING"))
     field = ["--zipf", str(hashes), "hash:__zipf_int__", "__rand_int__"]
     found: dict[str, list[list[float]]] = {}
-    values = {"HGET": [], "HSET": [f"__hex__{noise(0, FIELD_BYTES).hex()}"]}
+    values: dict[str, list[str]] = {
+        "HGET": [], "HSET": [f"__hex__{noise(0, FIELD_BYTES).hex()}"]}
     for name, value in values.items():
         for run in range(1 + options.runs):
             for n, server in enumerate(servers):
