@@ -65,7 +65,7 @@ class LogApplier {
   bool fetching_ = false;
   bool posted_ = false;
   bool looks_again_ = false;
-  // These two are for the next entry.
+  // The next entry waits for these values, and for this search.
   ColdValues::Awaited awaited_{host_.cold_values, [this] { go_on_soon(); }};
   std::unique_ptr<ListSearch> search_;
   int64_t log_clock_ms_ = 0;

@@ -1,8 +1,8 @@
 // NearestCopies: which copy of each shard gets the reads that need no primary.
 //
-// It is the one in this gateway's own node, or else one in its zone. Gateways that have the choice
-// spread over the copies. A gateway that knows only primaries, or has a zone without a copy, reads
-// at the primary.
+// The nearest copy is that of this gateway's own node, or else one in its zone. Gateways that have
+// the choice spread over the copies. A gateway that knows only primaries, or has a zone without a
+// copy, reads at the primary.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -27,7 +27,7 @@ class NearestCopies {
     if (by_slot_.empty()) choose();
     return by_slot_[slot] != nullptr ? by_slot_[slot] : topology_.owner(slot);
   }
-  // It changes whenever a choice may have changed.
+  // The generation changes whenever a choice may have changed.
   uint64_t generation() const { return generation_; }
 
   void map_changed();

@@ -163,7 +163,7 @@ class PartStore {
   bool is_pinned(RecordRef ref) const { return !pinned_.empty() && pinned_.contains(ref); }
   // All pages that have a readable record, unless none is cold or they would not fit into memory.
   std::vector<Part*> pages_to_read_whole(const Parts& pages) const;
-  // Those of the pages that have a readable record, unless none is cold.
+  // Returns the given pages that have a readable record, unless none of them is cold.
   std::vector<Part*> pages_to_read(std::vector<Part*> pages) const;
   // The page and up to `most` cold ones on each side of it, as far as they can stay in memory.
   std::vector<Part*> cold_pages_around(const Part& page, size_t most) const;
