@@ -59,6 +59,12 @@ def test_a_group_without_coordinators_has_gateways_too():
         for name in ("g1", "g2"):
             with Client(cluster.port(name)) as c:
                 check_equal(c("SET", "k", name), "OK")
+        with Client(cluster.port("g1") + 40) as reader, Client(cluster.port("g1") + 50) as sentinel:
+            check_equal([reader("GET", "k"), sentinel("ROLE")[0]], [b"g2", b"sentinel"])
+        layout = cluster.directory / "cluster"  # A release before 0.3.0 wrote only the first line.
+        layout.write_text(layout.read_text().splitlines(True)[0])
+        cluster.script("restart", "g1")
+        check("_port" not in (cluster.directory / "g1/node.yaml").read_text(), "a port was opened")
         cluster.script("stop")
         # One that cannot start: no other goes on, and the next start is without what was wrong.
         done = subprocess.run([ROOT / "scripts/cluster.sh", "start", "--dir", cluster.directory,

@@ -116,6 +116,15 @@ def test_the_options_of_init_reach_every_pod_that_needs_them():
     check("previous-link-secret" in str(pods["db-holdfast-coordinator"]["env"]), "no second secret")
 
 
+def test_a_new_release_has_a_sentinel_and_a_read_port():
+    for sets, wanted in ([], 2), (["sentinel=false"], 0), (["image.tag=0.2.0"], 0):
+        objects, _ = render("db", *sets)
+        service = next(o for o in objects if o["kind"] == "Service")
+        container, = pod_spec(objects)["containers"]
+        check_equal([len(service["spec"]["ports"]), len(container["ports"])],
+                    [1 + wanted, 4 + wanted], sets)
+
+
 def test_any_release_name_gives_valid_service_names():
     for release, wanted in (("db", "db-holdfast"), ("1db", "holdfast-1db"), ("7", "holdfast-7"),
                             ("a.b", "a-b-holdfast"), ("1" * 53, "holdfast-" + "1" * 31)):
@@ -188,8 +197,12 @@ def test_real_controllers_upgrade_a_release_whose_pod_is_stuck():
         helm(*upgrade, "--set=image.tag=repaired")
         check_equal(kube.jobs(), {}, "jobs of a release from an older chart")
 
+        check("26379" not in str(kube.pods()[names[0]]), "an upgrade has opened a port")
+
         helm("install", "1db", CHART, values)
         check_equal(sorted(ready([f"holdfast-1db-{n}" for n in (1, 2, 3)])[1]), ["a", "b", "c"])
+        helm("upgrade", "1db", CHART, values)
+        check("26379" in kube.helm("get", "manifest", "1db").stdout, "an upgrade has closed a port")
 
 
 def test_real_controllers_run_the_founding_job_once():
@@ -343,6 +356,12 @@ class Release:
         time.sleep(1)
         self.kube.publish()
 
+    def ask_sentinel(self, pod):
+        with self.connect((pod.address, pod.ports["sentinel"]), 5) as sentinel:
+            host, port = sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        with contextlib.suppress(OSError), self.connect((host.decode(), int(port)), 5) as master:
+            return master("ROLE")[0] == b"master"
+
     def start_and_survive(self, *sets):
         kube = self.kube
         with self.step("first start without names"):
@@ -353,6 +372,8 @@ class Release:
             kube.publish()
         with self.step("loss of the primary's pod"):
             self.lose(self.primary())
+        wait_for("each Sentinel to name a pod that serves", lambda: all(
+            self.ask_sentinel(pod) for pod in kube.pods.values() if "sentinel" in pod.ports))
         with self.step("rolling restart"):
             self.do("rollout restart")
         with self.step("all pods at once"):

@@ -15,6 +15,11 @@ replicas: 3
 # sync. Also set it to false for an image of 0.1 or 0.2 whose tag does not begin with that version.
 found: true
 
+# Whether the pods and the service have port 26379, which is a Sentinel, and port 6381, which looks
+# like a replica. Empty: a new release has them, and an upgrade changes nothing. Tools that use
+# `helm template` take every release for new, so set false there to keep the ports closed.
+sentinel:
+
 image:
   repository: holdfast  # build it with `make image` and push it to your registry
   tag: ""               # empty: the chart's appVersion; give each build its own tag

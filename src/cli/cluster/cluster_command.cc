@@ -50,7 +50,7 @@ class LocalCluster {
 
   Status load();
   Status choose_layout();
-  Status save_layout() const { return write_text_file(layout_file(), layout_.text() + "\n"); }
+  Status save_layout() const;
   std::string layout_file() const { return directory_ + "/cluster"; }
   std::string settings_file() const { return directory_ + "/settings"; }
   Status start_node(LocalNode node);
@@ -183,10 +183,17 @@ Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
   return Status::unavailable(fmt::format("{}; see {}/*/log", waited.message(), directory_));
 }
 
+// Older releases read only the first line, and refuse a word there that they do not know.
+Status LocalCluster::save_layout() const {
+  return write_text_file(layout_file(),
+                         layout_.text() + (layout_.has_sentinels ? "\nsentinels\n" : "\n"));
+}
+
 Status LocalCluster::load() {
   const std::string text = text_of_file(layout_file());
   if (text.empty())
     return Status::invalid(command_.directory + " holds no cluster: start one first");
+  layout_.has_sentinels = text.find("\nsentinels") != std::string::npos;
   const Status read = layout_.apply(text.substr(0, text.find('\n')));
   return read.ok() ? read : Status::invalid(layout_file() + " is damaged: " + read.message());
 }

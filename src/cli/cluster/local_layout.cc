@@ -104,7 +104,12 @@ std::string LocalLayout::configuration(
     out += fmt::format("engine:\n  wal_bytes: {}mb\ncheckpoint:\n  log_bytes: {}mb\n",
                        stores ? 256 : 16, stores ? 64 : 4);
   }
-  if (stores) add_port("gateway", base + kBuiltInGatewayOffset + node.index);
+  const int gateway_port = stores ? base + kBuiltInGatewayOffset + node.index : port(node);
+  if (stores) add_port("gateway", gateway_port);
+  if (!coordinator && has_sentinels && has_port("sentinel")) {
+    out += fmt::format("gateway.read_port: {}\nsentinel.port: {}\n", gateway_port + kReadOffset,
+                       gateway_port + kSentinelOffset);
+  }
   out += fmt::format("cluster:\n  node: {}\n", node.number());
   if (coordinators > 0) {
     out += "  coordinators:\n";

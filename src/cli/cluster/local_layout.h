@@ -28,9 +28,12 @@ struct LocalLayout {
   static constexpr int kMaxNodes = 9;  // of one kind
   // The other ports of a node are so far above its port for clients.
   static constexpr int kLinkOffset = 100, kHttpOffset = 200, kNbdOffset = 300;
+  // Those of a gateway are so far above its port.
+  static constexpr int kReadOffset = 40, kSentinelOffset = 50;
 
   int base = 7380, coordinators = 3, storage = 3, gateways = 1, shards = 2;
-  int replicas = 0;  // 0: three, or as many as there are storage nodes
+  int replicas = 0;           // 0: three, or as many as there are storage nodes
+  bool has_sentinels = true;  // and read ports; a cluster from before 0.3.0 has neither
 
   // Takes words such as "storage=3", as text() writes them, over the present values.
   Status apply(std::string_view words);

@@ -33,6 +33,19 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ regexFind "^v?0\\.[12]\\b" (toString .Values.image.tag) }}
 {{- end }}
 
+{{/* This is not empty if the pods open the Sentinel port and the read port. An upgrade keeps that. */}}
+{{- define "holdfast.sentinel" -}}
+{{- if kindIs "bool" .Values.sentinel }}
+  {{- ternary "yes" "" .Values.sentinel }}
+{{- else if .Release.IsInstall }}
+  {{- empty (include "holdfast.before03" .) | ternary "yes" "" }}
+{{- else }}
+  {{- range dig "spec" "ports" list (lookup "v1" "Service" .Release.Namespace (include "holdfast.name" .)) }}
+    {{- if eq .name "sentinel" }}yes{{ end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{/* This is not empty if tools are to check the names in the pods' certificates. */}}
 {{- define "holdfast.checksNames" -}}
 {{ regexFind "(?i)^(yes|true|on)$" (get (include "holdfast.settings" . | fromJson) "tls.check_names") }}
@@ -74,7 +87,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- range $key, $value := $flat }}
   {{- if regexMatch "(?i)(password|secret|requirepass|masterauth)$" $key }}
     {{- fail (printf "settings: %s would be visible in the pod's arguments; use existingSecret or extraEnv" $key) }}
-  {{- else if regexMatch "^(mode|data\\.dir|(resp|http|gateway)\\.port|cluster\\.(replication|node|members|coordinators|listen|announce|announce_links))$" $key }}
+  {{- else if regexMatch "^(mode|data\\.dir|(resp|http|gateway|sentinel)\\.port|gateway\\.read_port|cluster\\.(replication|node|members|coordinators|listen|announce|announce_links))$" $key }}
     {{- fail (printf "settings: the chart depends on its own value of %s; leave it out" $key) }}
   {{- else if not (kindIs "invalid" $value) }}
     {{- $_ := set $texts $key (include "holdfast.text" $value) }}

@@ -12,6 +12,10 @@ spec:
     app.kubernetes.io/component: data
   ports:
     - {name: redis, port: {{ .Values.service.port }}, targetPort: redis}
+    {{- if include "holdfast.sentinel" . }}
+    - {name: reads, port: 6381, targetPort: reads}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
 ---
 # The pods' own names. Pods become ready by finding each other, so they need names before that.
 apiVersion: v1

@@ -76,6 +76,11 @@ spec:
             {{- /* An old program under another tag ignores a variable, but would refuse an argument. */}}
             - {name: HOLDFAST_CLUSTER_FOUNDING, value: manual}
             {{- end }}
+            {{- $sentinel := and (eq $set.component "data") (include "holdfast.sentinel" .) }}
+            {{- if $sentinel }}
+            - {name: HOLDFAST_GATEWAY_READ_PORT, value: "6381"}
+            - {name: HOLDFAST_SENTINEL_PORT, value: "26379"}
+            {{- end }}
             - name: HOLDFAST_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: link-secret}}
             - name: HOLDFAST_CLUSTER_PREVIOUS_SECRET
@@ -94,6 +99,10 @@ spec:
           ports:
             {{- if eq $set.component "data" }}
             - {name: redis, containerPort: 6379}
+            {{- end }}
+            {{- if $sentinel }}
+            - {name: reads, containerPort: 6381}
+            - {name: sentinel, containerPort: 26379}
             {{- end }}
             - {name: node, containerPort: 6380}
             - {name: links, containerPort: 7401}
