@@ -34,11 +34,15 @@ void fields(Fields& io, SlotRange& range) {
   io.number(range.last, kSlotCount - 1);
 }
 
+void zone_fields(Fields& io, ClusterMap& map) {
+  for (NodeRecord& node : map.nodes) io.text(node.zone, kMaxAddress);
+}
+
 void elastic_fields(Fields& io, ClusterMap& map) {
   io.flags({&map.balances});
   io.numbers(map.last_number, map.last_shard);
   io.number(map.copies, kMaxMembers);
-  for (NodeRecord& node : map.nodes) io.text(node.zone, kMaxAddress);
+  zone_fields(io, map);
   for (ClusterShard& shard : map.shards) {
     io.flags({&shard.leaves});
     io.number(shard.copies, kMaxMembers);
@@ -99,6 +103,7 @@ void map_fields(Fields& io, ClusterMap& map, uint8_t version, bool for_older) {
   }
   if (version >= kVersionTransactions) io.flags({&map.elastic});
   if (version >= kVersionElastic && map.elastic) elastic_fields(io, map);
+  if (version >= kVersionOf03 && !map.elastic) zone_fields(io, map);
   if (version >= kVersionDevices) device_fields(io, map);
 }
 

@@ -26,21 +26,32 @@ bool is_down(const ClusterMap& map, NodeId node) {
   return known == nullptr || known->state == NodeState::kDown;
 }
 
-// The nodes of a shard as clients see them, its primary first.
-std::vector<Member> members_of(const ClusterMap& map, const ClusterShard& shard) {
+std::string_view zone_of(const ClusterMap& map, NodeId node) {
+  const NodeRecord* known = map.node(node);
+  return known == nullptr ? std::string_view() : known->zone;
+}
+
+// The nodes of a shard as a client sees them, its primary first. A client cannot tell from CLUSTER
+// SLOTS that a node is down, so those in both roles are listed only while they are up.
+std::vector<Member> members_of(const ClusterMap& map, const ClusterShard& shard,
+                               std::string_view library) {
   std::vector<Member> members;
   if (shard.primary().valid()) members.push_back(shard.primary());
   for (const Member& member : shard.record.active.members) {
-    if (!leads_any_shard(map, member)) members.push_back(member);
+    const bool in_both_roles =
+        member != shard.primary() && takes_both_roles(library) && !is_down(map, member.node);
+    if (in_both_roles || !leads_any_shard(map, member)) members.push_back(member);
   }
   return members;
 }
 
 void reply_shard_node(const ClusterMap& map, const ClusterShard& shard, const Member& member,
-                      uint64_t offset, ReplyWriter& reply) {
+                      uint64_t offset, std::string_view library, ReplyWriter& reply) {
   const Address address = client_address(map, member.node);
+  // go-redis fails at a field of this reply that it does not know.
+  const std::string_view zone = library.starts_with("go-redis") ? "" : zone_of(map, member.node);
   const Facts facts{reply};
-  reply.map(7);
+  reply.map(zone.empty() ? 7 : 8);
   facts.text("id", cluster_node_name(member));
   facts.number("port", address.port);
   facts.text("ip", address.host);
@@ -48,6 +59,7 @@ void reply_shard_node(const ClusterMap& map, const ClusterShard& shard, const Me
   facts.text("role", member == shard.primary() ? "master" : "replica");
   facts.number("replication-offset", offset);
   facts.text("health", is_down(map, member.node) ? "fail" : "online");
+  if (!zone.empty()) facts.text("availability-zone", zone);
 }
 
 }  // namespace
@@ -63,12 +75,19 @@ bool leads_any_shard(const ClusterMap& map, const Member& member) {
                              [&](const ClusterShard& shard) { return shard.primary() == member; });
 }
 
-void reply_cluster_slots(const ClusterMap& map, ReplyWriter& reply) {
+// The name "valkey" is that of valkey-go. Given such nodes, redis-py and node-redis leave primaries
+// out of their scans, and Valkey Glide sends all slots to one primary.
+bool takes_both_roles(std::string_view library) {
+  constexpr std::string_view kLibraries[] = {"ioredis", "go-redis", "jedis", "rueidis", "valkey"};
+  return std::ranges::count(kLibraries, library.substr(0, library.find('('))) > 0;
+}
+
+void reply_cluster_slots(const ClusterMap& map, std::string_view library, ReplyWriter& reply) {
   const auto late = reply.late();
   uint64_t count = 0;
   for (const ClusterShard& shard : map.shards) {
     if (!shard.primary().valid()) continue;
-    const std::vector<Member> members = members_of(map, shard);
+    const std::vector<Member> members = members_of(map, shard, library);
     for (const SlotRange& range : shard.slots) {
       ++count;
       reply.array(2 + members.size());
@@ -80,19 +99,25 @@ void reply_cluster_slots(const ClusterMap& map, ReplyWriter& reply) {
         reply.bulk(address.host);
         reply.integer(address.port);
         reply.bulk(cluster_node_name(member));
-        reply.array(0);
+        const std::string_view zone = zone_of(map, member.node);
+        if (zone.empty()) {
+          reply.array(0);
+        } else {
+          reply.map(1);
+          Facts{reply}.text("availability-zone", zone);
+        }
       }
     }
   }
   reply.array_was(late, count);
 }
 
-void reply_cluster_shards(const ClusterMap& map,
+void reply_cluster_shards(const ClusterMap& map, std::string_view library,
                           const std::function<uint64_t(const ClusterShard&, const Member&)>& offset,
                           ReplyWriter& reply) {
   reply.array(map.shards.size());
   for (const ClusterShard& shard : map.shards) {
-    const std::vector<Member> members = members_of(map, shard);
+    const std::vector<Member> members = members_of(map, shard, library);
     reply.map(2);
     reply.bulk("slots");
     reply.array(2 * shard.slots.size());
@@ -103,7 +128,7 @@ void reply_cluster_shards(const ClusterMap& map,
     reply.bulk("nodes");
     reply.array(members.size());
     for (const Member& member : members) {
-      reply_shard_node(map, shard, member, offset(shard, member), reply);
+      reply_shard_node(map, shard, member, offset(shard, member), library, reply);
     }
   }
 }

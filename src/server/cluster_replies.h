@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "replica/cluster_map.h"
 #include "resp/protocol/reply_writer.h"
@@ -17,13 +18,15 @@ class MetricSheet;
 std::string cluster_node_name(const Member& member);
 std::string cluster_shard_name(ShardId shard);
 
-// Whether it serves any slots. For clients a node is either a master or a replica: who keeps one
-// role of each address would leave out the masters that also follow somebody.
+// Whether it serves any slots. For most clients a node is either a master or a replica: they keep
+// one role for each address, and would leave out the masters that also follow somebody.
 bool leads_any_shard(const ClusterMap& map, const Member& member);
+// Whether the library with this name, as CLIENT SETINFO gives it, can take a node in both roles.
+bool takes_both_roles(std::string_view library);
 
-void reply_cluster_slots(const ClusterMap& map, ReplyWriter& reply);
+void reply_cluster_slots(const ClusterMap& map, std::string_view library, ReplyWriter& reply);
 // `offset`: of a member's copy of a shard; 0 where it is not known.
-void reply_cluster_shards(const ClusterMap& map,
+void reply_cluster_shards(const ClusterMap& map, std::string_view library,
                           const std::function<uint64_t(const ClusterShard&, const Member&)>& offset,
                           ReplyWriter& reply);
 // A line of CLUSTER NODES, and all of them. `self` is marked.

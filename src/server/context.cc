@@ -165,10 +165,6 @@ void CommandContext::note_use_at_replica(DbId db, Object& object) {
   }
 }
 
-bool CommandContext::stands_in() const {
-  return shard_ != nullptr && !shard_->serves() && origin.needs_newest();
-}
-
 void CommandContext::need_values(std::span<const Object* const> found) const {
   if (!keyspace_->parts().defers_reads() || std::ranges::none_of(found, &Object::cold)) return;
   std::vector<std::string> keys;

@@ -62,8 +62,6 @@ class CallOrigin {
   bool replays = false;  // It has been run before, and shown to monitors then.
   // A script that reaches for another slot may begin anew as such a request.
   virtual bool may_span_shards() const { return false; }
-  // A replica that answers it must give what the primary would.
-  virtual bool needs_newest() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
 
@@ -135,7 +133,7 @@ class CommandContext : public Call {
   // The command is part of a request over shards, and is lent the keys of others that it looks for.
   bool borrows() const { return origin.looked_for != nullptr; }
   // The command runs at a replica, in place of the primary.
-  bool stands_in() const;
+  bool stands_in() const { return origin.request.stands_in; }
   bool waits() const { return waits_; }
   // The request's steps, which begin anew with each of its commands.
   StepBudget& steps() const {

@@ -194,6 +194,10 @@ std::string_view ScriptRun::interrupt() {
   if (!busy_) {
     const int64_t took_ms = (server_.clock().mono_ns() - runs_since_ns_) / kNsPerMs;
     if (took_ms < server_.options().script_busy_ms) return {};
+    if (context.stands_in()) {  // SCRIPT KILL goes to the primary, so the script must run there.
+      context.start_over(CommandContext::Restart::kOverShards);
+      return errors::kScriptRunsAgain;
+    }
     log_warning("a script runs for long; other clients get BUSY until it ends",
                 {{"script", name}, {"ms", took_ms}});
     busy_ = true;

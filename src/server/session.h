@@ -86,8 +86,11 @@ class Session final : public FrontClient, public CallOrigin {
   bool of_gateway() const { return gateway != nullptr; }
   bool may_span_shards() const override;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
-  bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
-  bool needs_newest() const override;
+  bool reads_backups() const {
+    return settings.reads_backups && tracking == nullptr && !needs_newest();
+  }
+  // A replica may answer this client's reads, once it has applied the read index.
+  bool needs_newest() const;
 
   // --- blocking ---
   bool blocked() const { return block_reason_ != BlockReason::kNone; }
@@ -201,8 +204,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool waits_for_read_index(const Command& command, const Route& route, size_t end);
   bool replica_answers(const Command& command, const ParsedRequest& parsed, const Route& route);
   std::string refusal(const Command& command, std::span<const std::string_view> args,
-                      const Route& route, const WriteTag& number, Lock lock,
-                      bool stands_in = false);
+                      const Route& route, const WriteTag& number, Lock lock);
   std::string_view lack_of_room(const Command& command, const Route& route, const WriteTag& number);
   bool may_be_elsewhere(const Command& command, const Route& route, const WriteTag& number) const;
   std::string not_served(const Command& command, std::span<const std::string_view> args,
@@ -254,6 +256,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   std::vector<int> refused_slots_;   // of the input that is being run
   std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
+  int64_t redirects_until_ns_ = 0;   // see suits_replica()
 
   struct Confirmed {
     const Shard* shard;

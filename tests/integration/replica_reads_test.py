@@ -1,14 +1,14 @@
 """Replicas answer reads, and each of these sees every acknowledged write."""
 import contextlib
-import itertools
 import signal
-import threading
 import time
 
+from fixtures import load
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import Client, check, check_equal, info, main, wait_for
 from fixtures.moves import ended, ordered
+from fixtures.node_packages import node_at
 
 
 def count(port, field="replica_reads"):
@@ -154,25 +154,84 @@ def test_the_primary_learns_which_keys_are_read_at_a_replica():
         check(count(group.ports[replica]) > 100, "the primary has served them itself")
 
 
-def test_reads_in_a_cluster_see_transactions_over_shards_while_slots_move():
-    keys = ["{a}n", "{b}n", "{c}n"]  # Each is in another of three shards.
-    with Cluster(STEADY, "gateway.reads=nearest", coordinators=1, shards=3, gateways=1,
-                 gateway_ports=True) as cluster, contextlib.ExitStack() as stack:
+def test_a_script_that_runs_long_goes_where_it_can_be_killed():
+    with replica_of_group("script.busy_ms=100") as (group, replica, writer, reader):
+        at_replica(group.ports[replica], reader, "EVAL", "return 1", 0)
+        reader.send("EVAL", "while true do end", 0)
+        wait_for("the script to be killed", lambda: writer.pipeline([("SCRIPT", "KILL")]) == ["OK"])
+        check("killed" in str(reader.read()), "its client is told")
+
+
+def test_no_read_is_stale_under_moves_partitions_and_transactions_over_shards():
+    with Cluster(coordinators=1, shards=3, gateways=1, gateway_ports=True, relay=True) as cluster:
         cluster.whole()
         cluster.healthy()
-        writer, *readers = (stack.enter_context(cluster.client(name, 30))
-                            for name in ("g@s1", "g@s2", "g@s3", "g1"))
-        mover = threading.Thread(
-            target=lambda: (ordered(cluster, "MOVE", 1, 15495), ended(cluster)))
-        for n in itertools.count():
-            if n == 100:
-                mover.start()
-            if n > 300 and not mover.is_alive():
-                break
-            writer("MSET", *itertools.chain(*((key, n) for key in keys)))
-            for reader in readers:
-                check_equal(reader.pipeline([("GET", key) for key in keys[::-1]]), [b"%d" % n] * 3)
-        check(sum(count(cluster.ports[name]) for name in cluster.storage()) > 0, "none at replicas")
+        told, nodes = load.Told(), cluster.storage()
+        writers = [load.SpanningWriter({"g1": cluster.ports["g1"]}, f"w{n}", timeout=20, told=told)
+                   for n in range(2)]
+        readers = [load.Reader(cluster.ports[name], told, "READONLY")
+                   for name in ("g1", *(f"g@{node}" for node in nodes))]
+        readers += [load.Reader(cluster.ports[node], told, *named("ioredis")) for node in nodes]
+        # After READONLY alone, a storage node shows whatever it has. The check must notice that.
+        planted = load.Reader(cluster.ports["s1"], told, "READONLY")
+
+        def go_on(what):
+            enough = [writer.number + 50 for writer in writers]
+            wait_for(what, lambda: all(max(writer.acknowledged.copy().values()) >= number
+                                       for writer, number in zip(writers, enough)), 60)
+
+        with load.writing(writers), load.running([*readers, planted]):
+            wait_for("reads at each node's replicas",
+                     lambda: all(count(cluster.ports[node]) > 0 for node in nodes), 60)
+            ordered(cluster, "MOVE", 1, 15495)
+            ended(cluster)
+            go_on("writes after the move")
+            cluster.relay("isolate", cluster.id("s1"))
+            go_on("writes without s1")
+            wait_for("a stale read of the planted reader", lambda: planted.stale)
+            cluster.relay("heal", cluster.id("s1"))
+            go_on("writes after the partition")
+        check_equal([reader.stale[:3] for reader in readers], [[]] * len(readers))
+
+
+def named(library):
+    return "CLIENT", "SETINFO", "LIB-NAME", library
+
+
+def test_cluster_clients_find_replicas_and_zones():
+    with Cluster(STEADY, "cluster.zone=east", coordinators=1, shards=3, gateways=1) as cluster:
+        cluster.whole()
+        cluster.healthy()
+        wait_for("a primary on each node", lambda: len({*map(cluster.primary, (1, 2, 3))}) == 3)
+
+        def listed(name, library):
+            with cluster.client(name) as c:
+                c(*named(library))
+                c("HELLO", 3)
+                return c("CLUSTER", "SLOTS")[0][2:], c("CLUSTER", "SHARDS")[0]["nodes"]
+
+        for name in "s1", "g1":
+            wait_for("the newest map", lambda n=name: [
+                bool(node[3]) for node in listed(n, "redis-py")[0]] == [True])
+            for library, copies in ("valkey-py", 1), ("jedis", 3), ("go-redis(,go1.26)", 3):
+                slots, shards = listed(name, library)
+                check_equal([node[3] for node in slots], [{"availability-zone": b"east"}] * copies)
+                check_equal([node["role"] for node in shards],
+                            [b"master", b"replica", b"replica"][:copies])
+                check_equal("availability-zone" in shards[0], not library.startswith("go-redis"))
+            with cluster.client(name) as c:
+                check_equal([info(c)["availability_zone"], c("HELLO")[-2:]],
+                            ["east", [b"availability_zone", b"east"]])
+
+        node_at(cluster.ports["s1"], "ioredis_replicas.mjs")
+        check(sum(count(cluster.ports[node]) for node in cluster.storage()) > 0, "none at replicas")
+        port = cluster.ports[cluster.primary(2)]
+        with Client(port) as c:
+            check(c.error("GET", "{b}").startswith("MOVED"), "a client without a name is served")
+            c(*named("ioredis"))
+            check_equal(wait_for("a read", lambda: c.pipeline([("EXISTS", "{b}")]) == [0]), True)
+            replies = c.pipeline([("SET", "{b}", 1), ("GET", "{b}")])
+            check(all(str(reply).startswith("MOVED") for reply in replies), "GET overtakes SET")
 
 
 if __name__ == "__main__":

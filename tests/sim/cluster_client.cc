@@ -88,6 +88,9 @@ void ClusterClient::connect() {
     return;
   }
   conn_->set_handler(this);
+  if (manner_.reads_replicas) {
+    send({{{"CLIENT", "SETINFO", "LIB-NAME", "ioredis"}}, [](std::span<const Reply>) {}}, {});
+  }
   if (manner_.door == Door::kDirect) return;
   if (std::optional<Asked> first = workload_.at_gateway(number_)) send(std::move(*first), {});
 }

@@ -25,7 +25,8 @@ class ClusterClient final : public ConnHandler {
     int64_t patience_ms = 1000;
     // Only reads, from one node whatever that says: it asks a primary that was deposed, too.
     bool watches = false;
-    Door door = Door::kDirect;  // A gateway sends nobody elsewhere.
+    bool reads_replicas = false;  // It names a library whose reads a cluster's replicas answer.
+    Door door = Door::kDirect;    // A gateway sends nobody elsewhere.
   };
 
   // `servers`: where it may ask. All references outlive it, but for events: it may be destroyed at

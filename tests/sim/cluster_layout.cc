@@ -35,6 +35,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;
   knobs.grow_bytes = (16ULL << 10) << random_.below(5);
   knobs.network_threads = story_.threads;
+  knobs.has_cloud_disk = story_.cloud;
   options.cluster_busy_timeout_ms = 3000;  // Stories are short, and some tasks are to outlast it.
   if (!random_.one_in(3)) options.gateway_port = kGatewayPort;
   if (story_.small_queues) {
@@ -215,6 +216,7 @@ void ClusterWorld::make_clients() {
   for (size_t i = random_.one_in(2) ? servers.size() : random_.below(2); i > 0; --i) {
     ClusterClient::Manner manner;
     manner.watches = true;
+    manner.reads_replicas = story_.nearest;
     manner.think_ms = 20 + up_to(60);
     manner.pipeline = 100;
     manner.patience_ms = 2000 + up_to(6000);

@@ -109,6 +109,7 @@ ClusterNode::~ClusterNode() = default;
 ClusterNode::Start ClusterNode::start() {
   HF_ASSERT(!running());
   ++life_;
+  if (knobs_.has_cloud_disk) disk_->be_in_cloud();
   net_.power_on(host_);
   reactor_.set_running(host_);
   std::unique_ptr<Process> process = std::move(process_);

@@ -36,6 +36,7 @@ class ClusterNode {
     uint64_t grow_bytes = 0;          // of the data file
     bool keeps_values_whole = false;  // as a store of an earlier release does
     bool network_threads = false;
+    bool has_cloud_disk = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
     size_t link_queue_bytes = PeerOptions().max_queue_bytes;
     int64_t drift_ppm = 0;

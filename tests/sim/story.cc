@@ -38,6 +38,7 @@ Story::Story(uint64_t seed) {
   mixtures = shape != Shape::kSingle && random.one_in(10);
   compacts = random.one_in(4);
   nearest = (shape == Shape::kGroup || shape == Shape::kCluster) && random.one_in(2);
+  cloud = random.one_in(6);
   if (mixtures) {
     transactions = coordinated();
     parts = true;
@@ -66,6 +67,7 @@ std::string Story::words() const {
   if (search) text += " search";
   if (compacts) text += " compacts";
   if (nearest) text += " nearest";
+  if (cloud) text += " cloud";
   if (transactions) text += " transactions";
   if (mixtures) text += " mixtures";
   return text;

@@ -42,7 +42,8 @@ struct Story {
   bool parts = false;          // Values of a few elements are kept in parts, by most nodes.
   bool search = false;         // An application writes documents and searches them.
   bool compacts = false;       // Keys, members and tables move in memory all the time.
-  bool nearest = false;        // Gateways send reads to the nearest copy.
+  bool nearest = false;        // Gateways, and clients that only watch, read at replicas.
+  bool cloud = false;          // Nodes have cloud disks.
   // Clients use keys of several shards at once, and faults are aimed at the steps between those.
   // Such a story is short and has little else, so that thousands can be run.
   bool transactions = false;

@@ -89,7 +89,7 @@ class Teller {
     const NodeReport* report = report_of(record.id);
     if (report != nullptr) {
       node.silent_ms = admin_->silent_ms(record.id);
-      node.zone = report->zone;  // the map has it once slots may move
+      node.zone = report->zone;  // An older map has it only once slots may move.
     }
     add_figures(&node, "node");
   }

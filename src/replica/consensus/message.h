@@ -405,7 +405,7 @@ struct ReadIndexIs {
 };
 // A replica has served these keys lately.
 struct KeysUsed {
-  static constexpr size_t kMaxKeys = 1024, kMaxKeyBytes = 64 << 10;
+  static constexpr size_t kMaxKeys = 1024;
   struct Key {
     DbId db = 0;
     uint8_t frequency = 0;  // as UseClock counts it there

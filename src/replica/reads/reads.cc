@@ -118,16 +118,19 @@ const std::set<std::pair<DbId, std::string>>& Reads::pledged_keys() {
 
 void Reads::note_use(DbId db, const Object& object) {
   constexpr int64_t kTellMs = 100;
-  if (object.key().size() > KeysUsed::kMaxKeyBytes) return;
+  constexpr size_t kBytesOfKey = 64, kMessageBytes = KeysUsed::kMaxKeys * kBytesOfKey;
   if (used_.keys.empty())
     host_.reactor.run_after(kTellMs, lifetime_.guard([this] { tell_uses(); }));
   const uint8_t frequency = host_.keyspace.use_clock().frequency(object.access());
   used_.keys.push_back({db, frequency, std::string(object.key())});
-  if (used_.keys.size() == KeysUsed::kMaxKeys) tell_uses();
+  used_bytes_ += kBytesOfKey + object.key().size();
+  if (used_bytes_ >= kMessageBytes) tell_uses();
 }
 
 void Reads::tell_uses() {
   KeysUsed used = std::exchange(used_, {});
+  HF_ASSERT(used.keys.size() <= KeysUsed::kMaxKeys);
+  used_bytes_ = 0;
   const ReplicaCore& core = host_.replica.core();
   if (!used.keys.empty() && core.role() == Role::kBackup &&
       host_.hooks.knows_read_index(core.leader())) {

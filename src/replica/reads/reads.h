@@ -86,6 +86,7 @@ class Reads {
   std::set<std::pair<DbId, std::string>> pledged_;
   Seq pledged_at_ = 0;  // the last entry when that was made
   KeysUsed used_;
+  size_t used_bytes_ = 0;
   Lifetime lifetime_;
 };
 

@@ -254,7 +254,7 @@ void used_keys_bulk(Fields& io, KeysUsed& m) {
   for (KeysUsed::Key& key : m.keys) {
     io.fixed(key.db, DbId{kDbCount - 1});
     io.fixed(key.frequency);
-    io.text(key.name, KeysUsed::kMaxKeyBytes);
+    io.text(key.name, SIZE_MAX);
   }
 }
 

@@ -99,7 +99,8 @@ void hello(Call& c) {
   c.reply.set_protocol(static_cast<int>(protocol));
   const auto [mode, role] = c.client.greeting();
   const Facts facts{c.reply};
-  c.reply.map(role.empty() ? 6 : 7);
+  const std::string& zone = c.client.clients().options().cluster_zone;
+  c.reply.map(6U + (role.empty() ? 0 : 1) + (zone.empty() ? 0 : 1));
   facts.text("server", "redis");
   facts.text("version", kRedisVersion);
   facts.number("proto", static_cast<uint64_t>(protocol));
@@ -108,6 +109,7 @@ void hello(Call& c) {
   if (!role.empty()) facts.text("role", role);
   c.reply.bulk("modules");
   c.reply.array(0);
+  if (!zone.empty()) facts.text("availability_zone", zone);
 }
 
 // Answers nothing, whatever happens: it goes in front of a command, which is answered.

@@ -91,6 +91,7 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.line("executable", process.facts.executable);
   if (clients != nullptr) {
     t.line("config_file", clients->options().config_file);
+    t.line("availability_zone", clients->options().cluster_zone);
     t.line("ignored_settings",
            fmt::to_string(fmt::join(ignored_settings(clients->options()), ",")));
   }

@@ -9,6 +9,7 @@
 #include "replica/reads/reads.h"
 #include "replica/replica.h"
 #include "resp/protocol/refusals.h"
+#include "server/cluster_replies.h"
 #include "server/commands/scripting.h"
 #include "server/gateways/gateway_link.h"
 #include "server/script_run.h"
@@ -106,11 +107,24 @@ bool Session::may_wait_for_readers() const {
 
 // --- reads at a replica ---
 
-bool Session::needs_newest() const { return of_gateway() && gateway->reads_replicas; }
+// A library that is told of nodes in both roles may send no READONLY to them. After READONLY, a
+// node that leads nothing answers without its primary, as a replica of Redis does.
+bool Session::needs_newest() const {
+  if (of_gateway()) return gateway->reads_replicas;
+  if (library_name.empty() || !server_.shards().in_cluster() || tracking != nullptr) return false;
+  const ServerHooks& hooks = server_.hooks();
+  return takes_both_roles(library_name) &&
+         (!settings.reads_backups || leads_any_shard(*hooks.cluster_map(), hooks.cluster_self()));
+}
 
-bool Session::suits_replica(const Command& command, const Route& route) const {
-  return command.suits_replicas && route.shard != nullptr && !route.spans && !route.crosses_slots &&
-         !in_multi && request.stage == NodeRequest::Stage::kNew && route.shard->shows_committed();
+// A client that has just been sent to the primary took this node for it. Its reads must not
+// overtake the command that it now sends there.
+[[gnu::always_inline]] inline bool Session::suits_replica(const Command& command,
+                                                          const Route& route) const {
+  if (route.shard == nullptr || route.shard->serves() || !needs_newest()) return false;
+  return command.suits_replicas && !route.spans && !route.crosses_slots && !in_multi &&
+         request.stage == NodeRequest::Stage::kNew && request.came_ns >= redirects_until_ns_ &&
+         route.shard->shows_committed();
 }
 
 bool Session::waits_for_read_index(const Command& command, const Route& route, size_t end) {
@@ -195,7 +209,7 @@ std::string Session::not_served(const Command& command, std::span<const std::str
     }
   }
   // A script without keys would get its function from any copy, however old that is.
-  if (needs_newest() && route.shard == nullptr && command.suits_replicas) {
+  if (of_gateway() && gateway->reads_replicas && route.shard == nullptr && command.suits_replicas) {
     return std::string(errors::kNotServed);
   }
   std::string reason;
@@ -215,6 +229,8 @@ std::string Session::not_served(const Command& command, std::span<const std::str
     reason = errors::kServedSince;
   } else if (!serves || reason == errors::kMoving) {
     slot_refused(route.slot);
+    if (!of_gateway() && !command.suits_replicas)
+      redirects_until_ns_ = request.came_ns + kNsPerSecond;
   }
   if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
   return reason;
@@ -222,8 +238,7 @@ std::string Session::not_served(const Command& command, std::span<const std::str
 
 // Empty if the command may run, or be queued.
 std::string Session::refusal(const Command& command, std::span<const std::string_view> args,
-                             const Route& route, const WriteTag& number, Lock lock,
-                             bool stands_in) {
+                             const Route& route, const WriteTag& number, Lock lock) {
   if (source != nullptr && source->no_such_db && command.full_name != "select") {
     return std::string(errors::kDbIndex);
   }
@@ -237,7 +252,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   const uint32_t flags = effective_flags(command);
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
-  if (reason.empty() && !stands_in && may_be_elsewhere(command, route, number)) {
+  if (reason.empty() && !request.stands_in && may_be_elsewhere(command, route, number)) {
     reason = not_served(command, args, route, number);
   }
   if (!reason.empty()) return reason;
@@ -268,9 +283,7 @@ Session::Verdict Session::admit(const Command& command, const ParsedRequest& par
     // Nothing is worth waiting for at a shard without a majority.
     if (!of_gateway() || server_.router().refusal_if_stranded(flags, command, route).empty()) {
       if (server_.waits_for_lease(*this, command, route, parsed.end)) return {BlockReason::kLease};
-      if (needs_newest() && waits_for_read_index(command, route, parsed.end)) {
-        return {BlockReason::kLease};
-      }
+      if (waits_for_read_index(command, route, parsed.end)) return {BlockReason::kLease};
       if (waits_for_move(command, route)) return {BlockReason::kMove};
       if (may_meet_locks(server_.shards(), route)) lock = lock_before(command, parsed, route);
       if (lock == Lock::kAwaited || is_held_back(route)) return {BlockReason::kLock};
@@ -280,12 +293,12 @@ Session::Verdict Session::admit(const Command& command, const ParsedRequest& par
       }
     }
   }
-  const bool stands_in = needs_newest() && replica_answers(command, parsed, route);
+  request.stands_in = replica_answers(command, parsed, route);
   if (parsed.traced) [[unlikely]] {
-    std::string reason = refusal(command, args, route, request.number, lock, stands_in);
+    std::string reason = refusal(command, args, route, request.number, lock);
     return {BlockReason::kNone, reason.empty() ? trace_refusal(command, route) : std::move(reason)};
   }
-  return {BlockReason::kNone, refusal(command, args, route, request.number, lock, stands_in)};
+  return {BlockReason::kNone, refusal(command, args, route, request.number, lock)};
 }
 
 }  // namespace holdfast

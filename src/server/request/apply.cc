@@ -215,10 +215,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     if (context.starts_over()) start_over(context);
   } else {
     record_outcome(context, route, number, mark, parsed.traced);
-    if (of_gateway() && command.suits_replicas && context.stands_in() &&
-        reply.error_count() == mark.errors) {
-      ++front.stats().replica_reads;
-    }
+    if (request.stands_in && reply.error_count() == mark.errors) ++front.stats().replica_reads;
     const CommitPoint wrote = executor.end(context, route, times);
     parsed.traced ? trace_reply(context, wrote, times, start) : finish_reply(context, start);
   }

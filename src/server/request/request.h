@@ -84,7 +84,8 @@ struct NodeRequest {
   Budget budget;
   int64_t came_ns = 0;  // when it was read
   bool has_waited = false;
-  uint64_t large_reply_bytes = 0;         // of a reply that was taken back for lack of room
+  bool stands_in = false;          // A replica answers it, and must give what the primary would.
+  uint64_t large_reply_bytes = 0;  // of a reply that was taken back for lack of room
   uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
   Stage stage = Stage::kNew;
   Told told;                                 // by the runs before it started over

@@ -85,7 +85,7 @@ void NodeRequest::end() {
   told = {};
   stage = Stage::kNew;
   large_reply_bytes = 0;
-  has_waited = false;
+  has_waited = stands_in = false;
 }
 
 // --- the steps ---

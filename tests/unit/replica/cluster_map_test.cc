@@ -137,6 +137,8 @@ TEST_CASE("cluster map: only nodes that know transactions are told of them") {
     CHECK(encode_cluster_map(map)[0] == 6);
     CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
     CHECK(encode_cluster_map(map, MapReader::kKnowsNoLabels) == of_02);
+    map.nodes[0].zone = "east";
+    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
   }
 }
 
