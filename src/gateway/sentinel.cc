@@ -159,7 +159,20 @@ void Sentinel::look_at_answers() {
   log_warning("this gateway is cut off: clients that ask a Sentinel are to use another");
   cut_off_ns_ = nodes_.clock().mono_ns();
   self_.healthy_since_ms = 0;
+  take_back_last_heard();
   choose(healthy.empty() ? out_of_reach : healthy);
+}
+
+// A gateway that is cut off together with the hub goes on hearing its own beats for a while, so it
+// has given up peers whose silence was only the cut. Without them it could name no other gateway.
+void Sentinel::take_back_last_heard() {
+  int64_t last_ns = 0;
+  for (const auto& [number, peer] : peers_) last_ns = std::max(last_ns, peer.heard_ns);
+  for (auto& [number, peer] : peers_) {
+    if (last_ns - peer.heard_ns > kGoneNs) continue;
+    peer.is_gone = false;
+    peer.heard_ns = cut_off_ns_;
+  }
 }
 
 void Sentinel::heard(CommandArgs words) {
@@ -335,6 +348,7 @@ void Sentinel::show() {
           {Address::tcp(host, peer->sentinel_port), peer->run_id, peer->is_gone});
     }
   }
+  note_down_times(view_, &view, nodes_.clock().mono_ns());
   std::swap(view, view_);
   if (!settled_) return;
   for (const SentinelEvent& event : events_between(view, view_, nodes_.options().sentinel_name)) {

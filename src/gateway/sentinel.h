@@ -102,6 +102,7 @@ class Sentinel {
   void probe();
   void ask_peers();
   void look_at_answers();
+  void take_back_last_heard();
   void look();
   void look_at_lead(int64_t now_ns);
   void note_lost(uint64_t number, const Peer& peer);

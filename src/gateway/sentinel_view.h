@@ -3,6 +3,7 @@
 // Sentinels are the Sentinel ports of the others. This is pure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,7 @@ struct SentinelView {
     Address address;
     std::string run_id;
     bool is_down = false;
+    int64_t down_since_ns = 0;  // It has a meaning only while is_down is set.
   };
 
   Instance master;
@@ -28,6 +30,9 @@ struct SentinelEvent {
   std::string_view channel;
   std::string text;
 };
+
+// Sets down_since_ns in `now`. An instance that was down in `before` keeps its time.
+void note_down_times(const SentinelView& before, SentinelView* now, int64_t now_ns);
 
 // In Redis's words. `name` is that of the master.
 std::vector<SentinelEvent> events_between(const SentinelView& before, const SentinelView& now,

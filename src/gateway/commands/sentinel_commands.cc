@@ -26,13 +26,20 @@ std::vector<Instance> sentinels_for(const GatewaySession& session) {
 Fields fields_of(const GatewaySession& session, const Instance& instance, std::string_view name,
                  std::string flags) {
   const Address address = shown_address(session, instance.address);
+  const bool is_master = flags == "master";
   if (instance.is_down)
-    flags = (flags == "master" ? "s_down,o_down," : "s_down,") + flags + ",disconnected";
-  return {{"name", name.empty() ? address.to_string() : std::string(name)},
-          {"ip", address.host},
-          {"port", std::to_string(address.port)},
-          {"runid", instance.run_id},
-          {"flags", flags}};
+    flags = (is_master ? "s_down,o_down," : "s_down,") + flags + ",disconnected";
+  Fields fields = {{"name", name.empty() ? address.to_string() : std::string(name)},
+                   {"ip", address.host},
+                   {"port", std::to_string(address.port)},
+                   {"runid", instance.run_id},
+                   {"flags", flags}};
+  if (!instance.is_down) return fields;
+  // rueidis ignores the flags, and takes a replica for down only if it has s-down-time.
+  const int64_t down_ms = (session.nodes.clock().mono_ns() - instance.down_since_ns) / kNsPerMs;
+  fields.emplace_back("s-down-time", std::to_string(down_ms));
+  if (is_master) fields.emplace_back("o-down-time", std::to_string(down_ms));
+  return fields;
 }
 
 void reply_fields(ReplyWriter& reply, const Fields& fields) {
