@@ -1,6 +1,7 @@
 // The team's applications: a job queue (BullMQ), sessions over short connections (connect-redis
-// with node-redis) and a cache (ioredis). They connect as docs/CLIENTS.md advises, to the servers
-// in APPLICATIONS_USE, and note each acknowledged write in a ledger outside of those servers.
+// with node-redis), a cache (ioredis) and orders (node-redis). They connect as docs/CLIENTS.md
+// advises, to the servers in APPLICATIONS_USE, and note each acknowledged write in a ledger outside
+// of those servers. At gateways, all but the sessions follow the events of the Sentinel ports.
 //
 //   work           runs them until SIGTERM
 //   count          fails unless the servers have every write in the ledger
@@ -16,6 +17,7 @@ const { createClient, createCluster, createSentinel } = library("redis");
 
 const PAUSE_MS = 200; // between the writes of one application
 const SOCKET_TIMEOUT_MS = 15000;
+const SENTINEL_PORT = 26379;
 const READ_ATTEMPTS = 5;
 // A backup measures the servers' clocks by round trips, which are slow on a busy machine.
 const CLOCK_ERROR_MS = 250;
@@ -25,6 +27,7 @@ const CLOCK_ERROR_MS = 250;
 const [topology, ...addresses] = process.env.APPLICATIONS_USE.split(" ");
 const nodes = addresses.map((each) => each.split(":")).map(([host, port]) => ({ host, port: +port }));
 const tls = topology === "gateways" ? { ca: readFileSync(process.env.HOLDFAST_CACERT) } : undefined;
+const sentinels = () => nodes.map(({ host }) => ({ host, port: SENTINEL_PORT }));
 
 function login(username) {
   if (topology !== "gateways") return { password: process.env.REDISCLI_AUTH };
@@ -46,7 +49,11 @@ function ioredis(user, more) {
   return new Redis({
     ...options,
     name: "mymaster",
-    sentinels: [...nodes],
+    sentinels: sentinels(),
+    failoverDetector: true,
+    // The detector makes the timeout needless. In ioredis 5 its timer outlives a connection that
+    // closes while a command waits, and then breaks the next connection.
+    socketTimeout: undefined,
     sentinelUsername: options.username,
     sentinelPassword: options.password,
     sentinelTLS: tls,
@@ -54,23 +61,24 @@ function ioredis(user, more) {
   });
 }
 
-// Short connections go to any gateway, as they would by a name with several addresses.
-function nodeRedis(user) {
-  const socket = { socketTimeout: SOCKET_TIMEOUT_MS, reconnectStrategy: false };
+function nodeRedis(user, { isShort = false } = {}) {
+  const socket = { socketTimeout: SOCKET_TIMEOUT_MS, reconnectStrategy: false, tls: Boolean(tls), ...tls };
   const options = { ...login(user), socket };
   if (topology === "cluster") {
     return createCluster({ rootNodes: nodes.map((node) => ({ socket: node })), defaults: options });
   }
-  if (topology === "sentinels") {
-    return createSentinel({
-      name: "mymaster",
-      sentinelRootNodes: [...nodes],
-      nodeClientOptions: options,
-      sentinelClientOptions: options,
-    });
+  // Short connections go to any gateway, as they would by a name with several addresses.
+  if (topology === "server" || (topology === "gateways" && isShort)) {
+    const node = nodes[Math.floor(Math.random() * nodes.length)];
+    return createClient({ ...options, socket: { ...socket, ...node } });
   }
-  const node = nodes[Math.floor(Math.random() * nodes.length)];
-  return createClient({ ...options, socket: { ...socket, ...node, tls: Boolean(tls), ...tls } });
+  return createSentinel({
+    name: "mymaster",
+    sentinelRootNodes: sentinels(),
+    nodeClientOptions: options,
+    // Without pings, the subscription to a Sentinel that has nothing to tell would time out.
+    sentinelClientOptions: { ...options, pingInterval: SOCKET_TIMEOUT_MS / 5 },
+  });
 }
 
 // --- the applications ---
@@ -82,9 +90,11 @@ const jobName = (id) => `job-${id}`;
 const connection = watched("jobs", ioredis("jobs", { maxRetriesPerRequest: null }));
 const queue = watched("jobs", new Queue("{mail}", { connection }));
 const cache = watched("cache", ioredis("cache"));
+const orders = watched("orders", nodeRedis("orders")).connect();
 
 async function withSessions(use) {
-  const client = nodeRedis("sessions").on("error", () => {}); // The request fails with it too.
+  const client = nodeRedis("sessions", { isShort: true });
+  client.on("error", () => {}); // The request fails with it too.
   try {
     return await use(new RedisStore({ client: await client.connect() }));
   } finally {
@@ -96,6 +106,7 @@ const writers = {
   jobs: (id) => queue.add("mail", { id }, { jobId: jobName(id) }),
   sessions: (id) => withSessions((store) => store.set(id, { cookie: {}, cart: textOf(id) })),
   cache: async (id) => (await cache.get(`page:${id}`)) ?? cache.setex(`page:${id}`, 3600, textOf(id)),
+  orders: async (id) => (await orders).set(`order:${id}`, textOf(id)),
 };
 
 // Each reader gives those of the IDs whose writes the servers have.
@@ -105,6 +116,7 @@ const readers = {
   sessions: (ids) =>
     withSessions((store) => where(ids, async (id) => (await store.get(id))?.cart === textOf(id))),
   cache: (ids) => where(ids, async (id) => (await cache.get(`page:${id}`)) === textOf(id)),
+  orders: (ids) => where(ids, async (id) => (await (await orders).get(`order:${id}`)) === textOf(id)),
 };
 
 // On a busy machine a read can time out. It is repeated after an error, but never after an answer.

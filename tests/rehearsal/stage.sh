@@ -85,6 +85,13 @@ applications_are_served() {  # waits until each has had ten more writes acknowle
   for file in ledger/*; do eventually has_lines "$file" $((${before[$file]} + 10)); done
 }
 
+have_seen_no_error() {  # have_seen_no_error APPLICATION...: looks at the errors of this chapter
+  local application
+  for application; do
+    if grep "^$application: " errors.log; then fail "the application '$application' saw errors"; fi
+  done
+}
+
 count() {  # ends a chapter
   applications_are_served
   ledger count
@@ -161,7 +168,7 @@ export AWS_EC2_METADATA_DISABLED=true
 printf '%s\n' AWS_EC2_METADATA_DISABLED=true MINIO_UPDATE=off >environment
 machine network
 mkdir ledger
-touch errors.log ledger/{jobs,results,sessions,cache}.log
+touch errors.log ledger/{jobs,results,sessions,cache,orders}.log
 
 trap 'fail "exit code $? at ${BASH_SOURCE##*/}:$LINENO"' ERR
 # The transcript shows each command of the story, with the seconds since it began.

@@ -40,6 +40,7 @@ CONFIG SET maxmemory 256mb
 ACL SETUSER jobs on >password-of-jobs ~bull:* +@all -@dangerous -@admin +info
 ACL SETUSER sessions on >password-of-sessions ~sess:* +@all -@dangerous -@admin +info
 ACL SETUSER cache on >password-of-cache ~page:* +@all -@dangerous -@admin +info
+ACL SETUSER orders on >password-of-orders ~order:* +@all -@dangerous -@admin +info
 END
 count
 
@@ -133,6 +134,8 @@ check_profiles
 for host in 10.0.0.{1,2,3}; do memory_has_kept_its_bound $host; done
 cut -d ' ' -f 2 profiles | uniq | xargs "$SITE/bin/holdfast" cli -e -h 10.0.0.1 -p 6379 del
 holdfast cli -h 10.0.0.1 -p 6379 config set maxmemory 256mb
+# These applications follow the Sentinels' events, which move them before their gateway stops.
+have_seen_no_error jobs cache orders
 count
 
 chapter 'Start without the volumes, and clone them for staging (RECOVERY, PRODUCTION)'
