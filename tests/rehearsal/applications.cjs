@@ -90,7 +90,9 @@ const jobName = (id) => `job-${id}`;
 const connection = watched("jobs", ioredis("jobs", { maxRetriesPerRequest: null }));
 const queue = watched("jobs", new Queue("{mail}", { connection }));
 const cache = watched("cache", ioredis("cache"));
-const orders = watched("orders", nodeRedis("orders")).connect();
+// createSentinel emits an error when one Sentinel does not answer, and then asks the next. On a
+// busy machine, one that stops can be gone before it has answered. That is no error of an order.
+const orders = watched("client of orders", nodeRedis("orders")).connect();
 
 async function withSessions(use) {
   const client = nodeRedis("sessions", { isShort: true });

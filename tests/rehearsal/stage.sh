@@ -118,7 +118,7 @@ check_profiles() {  # reads every hundredth field back
 
 memory_has_kept_its_bound() {  # memory_has_kept_its_bound HOST
   local facts pid bound peak
-  facts=$(holdfast cli -h "$1" -p "$([ "$shape" = group ] && echo 6380 || echo 7401)" info | tr -d '\r')
+  facts=$(holdfast cli -h "$1" -p 6380 info | tr -d '\r')
   pid=$(sed -n 's/^process_id://p' <<<"$facts")
   bound=$(sed -n 's/^maxmemory_rss://p' <<<"$facts")
   peak=$(awk '/^VmHWM:/ { print $2 * 1024 }' "/proc/$pid/status")

@@ -130,12 +130,12 @@ else
     eventually holdfast status --host 10.0.0.$me
   done
 fi
+# These applications follow the Sentinels' events, which move them before their gateway stops.
+have_seen_no_error jobs cache orders
 check_profiles
 for host in 10.0.0.{1,2,3}; do memory_has_kept_its_bound $host; done
 cut -d ' ' -f 2 profiles | uniq | xargs "$SITE/bin/holdfast" cli -e -h 10.0.0.1 -p 6379 del
 holdfast cli -h 10.0.0.1 -p 6379 config set maxmemory 256mb
-# These applications follow the Sentinels' events, which move them before their gateway stops.
-have_seen_no_error jobs cache orders
 count
 
 chapter 'Start without the volumes, and clone them for staging (RECOVERY, PRODUCTION)'
