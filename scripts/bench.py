@@ -15,6 +15,7 @@ commands  the processor time of every command on data: engine mem beside both wi
 applications  BullMQ, Sidekiq, a session store, a rate limiter and a broadcast, beside both
 threads   processor time a command of the data thread and of the process, by threads.network
 gateway   a server asked through a gateway beside the same server asked directly
+reads     the processor time of a group's members when replicas answer reads, and when they do not
 spanning  requests over several shards beside their like on one slot
 replicated  three copies beside etcd with three members and Redis with WAIT
 restart   from the start of the process to the first correct answer
@@ -76,6 +77,7 @@ from benchmark.latency import latency
 from benchmark.memory import memory
 from benchmark.overload import overload
 from benchmark.queues import add_queue_options, queues
+from benchmark.reads import reads
 from benchmark.replicated import replicated
 from benchmark.restart import restart
 from benchmark.scrape import scrape
@@ -89,8 +91,8 @@ from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, commands, applications, threads,
-                                    gateway, spanning, replicated, restart, latency, memory, large,
-                                    scrape, tls, copies, wal, few, documents, queues, tiered,
+                                    gateway, reads, spanning, replicated, restart, latency, memory,
+                                    large, scrape, tls, copies, wal, few, documents, queues, tiered,
                                     overload, rollback, against, instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 

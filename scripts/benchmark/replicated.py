@@ -55,6 +55,7 @@ class Group(Nodes):
         ports = [(free_port(), free_port()) for _ in range(3)]
         members = " ".join(f"{i + 1}=127.0.0.1:{peer}/{resp}"
                            for i, (peer, resp) in enumerate(ports))
+        self.node_ports = [port for pair in ports for port in pair]
         self.gateways = {resp: free_port() for _, resp in ports} if gateways else {}
         for i, (_, resp) in enumerate(ports):
             self.add(f"node{i + 1}", resp, "cluster.replication=raft", f"cluster.node={i + 1}",
