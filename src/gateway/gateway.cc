@@ -144,8 +144,15 @@ Sentinel::Hooks Gateway::sentinel_hooks() {
            (session.subscribed() &&
             session.subscriptions->of(SubscriptionKind::kChannel).contains(kSwitchChannel));
   };
+  // StackExchange.Redis hears one Sentinel, which may be on the silent machine. It asks the others
+  // only when a connection to a live server breaks, as those to Redis's replicas do in a failover.
   const auto announce = [this](const SentinelEvent& event) {
+    const bool is_failover = event.channel == kSwitchChannel && sentinel_.has_lost_master();
     for (GatewaySession& session : sessions()) {
+      if (is_failover && session.port == GatewayPort::kRead && !session.subscribed() &&
+          session.library_name.starts_with("SE.Redis")) {
+        session.close_after_reply();
+      }
       if (session.port == GatewayPort::kSentinel || event.channel == kSwitchChannel) {
         tell_subscriber(session, event);
       }

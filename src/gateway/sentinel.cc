@@ -41,6 +41,14 @@ bool parse_peer(CommandArgs words, uint64_t* number, Sentinel::Peer* peer) {
   return read(4, &peer->sentinel_port) && read(5, &peer->read_port) && read(6, &peer->claim);
 }
 
+std::unique_ptr<Backend> link_to(Nodes& nodes, const Sentinel::Peer& peer,
+                                 std::function<void()> on_ready = {}) {
+  BackendOptions options;
+  options.on_ready = std::move(on_ready);
+  options.quiet = options.optional = options.may_be_silent = true;
+  return std::make_unique<Backend>(nodes.context, peer.address.to_string(), options);
+}
+
 bool is_at(const Sentinel::Peer& peer, const Address& address) {
   return peer.address.host == address.host && peer.address.port == address.port;
 }
@@ -88,6 +96,7 @@ void Sentinel::beat() {
   }
   probe();
   look();
+  if (self_.sentinel_port != 0) watch_peers();
   ask_peers();
   const bool was_cut_off = cut_off_ns_ != 0;
   if (!is_healthy_ && !was_cut_off) look_at_answers();
@@ -121,6 +130,27 @@ void Sentinel::probe() {
   }
 }
 
+// A client asks a Sentinel as soon as its connection ends, long before beats are missed. If it is
+// then sent to the dead process, node-redis 5 waits there for ever.
+void Sentinel::watch_peers() {
+  std::erase_if(watched_, [this](const auto& each) {
+    return std::ranges::none_of(peers_, [&](auto& one) { return one.second.run_id == each.first; });
+  });
+  for (const auto& [number, peer] : peers_) {
+    if (peer.address.port == 0) continue;
+    Watched& watched = watched_[peer.run_id];
+    if (watched.link == nullptr) {
+      watched.link = link_to(nodes_, peer, [&watched] { watched.was_connected = true; });
+    }
+    watched.link->open(nodes_.clock().mono_ns());
+  }
+}
+
+bool Sentinel::is_disconnected(const std::string& run_id) const {
+  const auto found = watched_.find(run_id);
+  return found != watched_.end() && found->second.was_connected && !found->second.link->connected();
+}
+
 // The questions begin early, because it takes a second to find that a peer is out of reach. A peer
 // gets two more beats than this gateway in which to notice an outage that hits both.
 void Sentinel::ask_peers() {
@@ -134,11 +164,7 @@ void Sentinel::ask_peers() {
   for (const auto& [number, peer] : peers_) {
     if (cut_off_ns_ != 0 || peer.address.port == 0) continue;
     Asked& asked = asked_[number];
-    if (asked.link == nullptr) {
-      BackendOptions options;
-      options.quiet = options.optional = options.may_be_silent = true;
-      asked.link = std::make_unique<Backend>(nodes_.context, peer.address.to_string(), options);
-    }
+    if (asked.link == nullptr) asked.link = link_to(nodes_, peer);
     if (asked.link->unanswered() > 0) continue;
     asked.link->ask(encode_command({"SENTINEL", "CKQUORUM", nodes_.options().sentinel_name}),
                     [&asked, is_late](std::string_view reply) {
@@ -319,6 +345,8 @@ void Sentinel::choose(const std::vector<const Peer*>& among) {
   const Address before = std::exchange(named_, *best).address;
   if (!settled_) return;
   if (!is_at(named_, before)) {
+    has_lost_master_ =
+        std::ranges::none_of(among, [&](auto* peer) { return is_at(*peer, before); });
     log_info("clients that ask a Sentinel are sent to another gateway",
              {{"from", before.to_string()}, {"to", named_.address.to_string()}});
   }

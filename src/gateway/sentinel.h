@@ -72,10 +72,14 @@ class Sentinel {
   bool is_settled() const { return settled_; }
   bool is_healthy() const { return is_healthy_ && !is_leaving_; }
   const Peer& named() const { return named_; }
+  // The gateway that was named before that one went silent, and did not say that it would stop.
+  bool has_lost_master() const { return has_lost_master_; }
   // REQUIRES: is_settled().
   const SentinelView& view() const { return view_; }
   // The data ports of the others that are not gone.
   std::vector<SentinelView::Instance> others() const;
+  // This gateway's connection to the one with that run ID has ended, and is not back.
+  bool is_disconnected(const std::string& run_id) const;
   // A beat has come, or another gateway tells of one that it has lost.
   void heard(CommandArgs words);
   void heard_of_lost(CommandArgs words);
@@ -100,6 +104,7 @@ class Sentinel {
   void beat();
   void tell_all();
   void probe();
+  void watch_peers();
   void ask_peers();
   void look_at_answers();
   void take_back_last_heard();
@@ -124,7 +129,7 @@ class Sentinel {
   int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
   int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
   bool settled_ = false;
-  bool is_healthy_ = false, was_named_ = false, is_leaving_ = false;
+  bool is_healthy_ = false, was_named_ = false, is_leaving_ = false, has_lost_master_ = false;
   int64_t beat_ns_ = 0;  // of the last
 
   struct Asked {
@@ -132,7 +137,12 @@ class Sentinel {
     bool is_healthy = false, is_out_of_reach = false;
   };
   std::map<uint64_t, Asked> asked_;  // the peers, while no majority answers
-  int64_t cut_off_ns_ = 0;           // when it found that it is; 0: it is not
+  struct Watched {
+    std::unique_ptr<Backend> link;  // carries nothing
+    bool was_connected = false;     // Gateways may not reach the addresses that clients use.
+  };
+  std::map<std::string, Watched> watched_;  // the peers, by their run IDs
+  int64_t cut_off_ns_ = 0;                  // when it found that it is; 0: it is not
   Lifetime lifetime_;
 };
 

@@ -8,6 +8,7 @@
 
 #include "base/net/net.h"
 #include "resp/facts.h"
+#include "resp/front_client.h"
 #include "server/metrics/metrics.h"
 #include "store/key.h"
 
@@ -26,6 +27,14 @@ bool is_down(const ClusterMap& map, NodeId node) {
   return known == nullptr || known->state == NodeState::kDown;
 }
 
+// A node that leads nothing follows the primary of a shard that it has.
+const ClusterShard* shard_followed(const ClusterMap& map, const Member& member) {
+  const auto found = std::ranges::find_if(map.shards, [&member](const ClusterShard& shard) {
+    return shard.primary().valid() && shard.record.active.has(member);
+  });
+  return found == map.shards.end() || leads_any_shard(map, member) ? nullptr : &*found;
+}
+
 std::string_view zone_of(const ClusterMap& map, NodeId node) {
   const NodeRecord* known = map.node(node);
   return known == nullptr ? std::string_view() : known->zone;
@@ -34,22 +43,23 @@ std::string_view zone_of(const ClusterMap& map, NodeId node) {
 // The nodes of a shard as a client sees them, its primary first. A client cannot tell from CLUSTER
 // SLOTS that a node is down, so those in both roles are listed only while they are up.
 std::vector<Member> members_of(const ClusterMap& map, const ClusterShard& shard,
-                               std::string_view library) {
+                               const FrontClient& client) {
   std::vector<Member> members;
   if (shard.primary().valid()) members.push_back(shard.primary());
   for (const Member& member : shard.record.active.members) {
     const bool in_both_roles =
-        member != shard.primary() && takes_both_roles(library) && !is_down(map, member.node);
+        member != shard.primary() && takes_both_roles(client) && !is_down(map, member.node);
     if (in_both_roles || !leads_any_shard(map, member)) members.push_back(member);
   }
   return members;
 }
 
 void reply_shard_node(const ClusterMap& map, const ClusterShard& shard, const Member& member,
-                      uint64_t offset, std::string_view library, ReplyWriter& reply) {
+                      uint64_t offset, const FrontClient& client, ReplyWriter& reply) {
   const Address address = client_address(map, member.node);
   // go-redis fails at a field of this reply that it does not know.
-  const std::string_view zone = library.starts_with("go-redis") ? "" : zone_of(map, member.node);
+  const std::string_view zone =
+      client.library_name.starts_with("go-redis") ? "" : zone_of(map, member.node);
   const Facts facts{reply};
   reply.map(zone.empty() ? 7 : 8);
   facts.text("id", cluster_node_name(member));
@@ -75,19 +85,27 @@ bool leads_any_shard(const ClusterMap& map, const Member& member) {
                              [&](const ClusterShard& shard) { return shard.primary() == member; });
 }
 
-// The name "valkey" is that of valkey-go. Given such nodes, redis-py and node-redis leave primaries
-// out of their scans, and Valkey Glide sends all slots to one primary.
-bool takes_both_roles(std::string_view library) {
-  constexpr std::string_view kLibraries[] = {"ioredis", "go-redis", "jedis", "rueidis", "valkey"};
-  return std::ranges::count(kLibraries, library.substr(0, library.find('('))) > 0;
+Member primary_followed(const ClusterMap& map, const Member& member) {
+  const ClusterShard* shard = shard_followed(map, member);
+  return shard == nullptr ? Member() : shard->primary();
 }
 
-void reply_cluster_slots(const ClusterMap& map, std::string_view library, ReplyWriter& reply) {
+// The name "valkey" is that of valkey-go. Given such nodes, redis-py and node-redis leave primaries
+// out of their scans, and Valkey Glide sends all slots to one primary. A client that tracks keys
+// has to read at primaries.
+bool takes_both_roles(const FrontClient& client) {
+  constexpr std::string_view kLibraries[] = {"ioredis", "go-redis", "jedis", "rueidis", "valkey"};
+  const std::string_view library = client.library_name;
+  return client.tracking == nullptr &&
+         std::ranges::count(kLibraries, library.substr(0, library.find('('))) > 0;
+}
+
+void reply_cluster_slots(const ClusterMap& map, const FrontClient& client, ReplyWriter& reply) {
   const auto late = reply.late();
   uint64_t count = 0;
   for (const ClusterShard& shard : map.shards) {
     if (!shard.primary().valid()) continue;
-    const std::vector<Member> members = members_of(map, shard, library);
+    const std::vector<Member> members = members_of(map, shard, client);
     for (const SlotRange& range : shard.slots) {
       ++count;
       reply.array(2 + members.size());
@@ -112,12 +130,12 @@ void reply_cluster_slots(const ClusterMap& map, std::string_view library, ReplyW
   reply.array_was(late, count);
 }
 
-void reply_cluster_shards(const ClusterMap& map, std::string_view library,
+void reply_cluster_shards(const ClusterMap& map, const FrontClient& client,
                           const std::function<uint64_t(const ClusterShard&, const Member&)>& offset,
                           ReplyWriter& reply) {
   reply.array(map.shards.size());
   for (const ClusterShard& shard : map.shards) {
-    const std::vector<Member> members = members_of(map, shard, library);
+    const std::vector<Member> members = members_of(map, shard, client);
     reply.map(2);
     reply.bulk("slots");
     reply.array(2 * shard.slots.size());
@@ -128,18 +146,17 @@ void reply_cluster_shards(const ClusterMap& map, std::string_view library,
     reply.bulk("nodes");
     reply.array(members.size());
     for (const Member& member : members) {
-      reply_shard_node(map, shard, member, offset(shard, member), library, reply);
+      reply_shard_node(map, shard, member, offset(shard, member), client, reply);
     }
   }
 }
 
-// A node that leads nothing follows the primary of a shard that it has.
 std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, const Member& self) {
   const Member member{node.id, node.store};
   const Address address = client_address(map, node.id);
-  const bool master = leads_any_shard(map, member);
-  Member follows;
-  Epoch epoch = 0;
+  const ClusterShard* followed = shard_followed(map, member);
+  const Member follows = followed == nullptr ? Member() : followed->primary();
+  Epoch epoch = followed == nullptr ? 0 : followed->record.active.epoch;
   std::string owned;
   for (const ClusterShard& shard : map.shards) {
     const View& view = shard.record.active;
@@ -149,9 +166,6 @@ std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, con
         owned += ' ' + std::to_string(range.first);
         if (range.last != range.first) owned += '-' + std::to_string(range.last);
       }
-    } else if (!master && !follows.valid() && view.has(member)) {
-      follows = view.primary;
-      epoch = view.epoch;
     }
   }
   const Result<Address> link = Address::parse(node.address);

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <string_view>
 
 #include "replica/cluster_map.h"
 #include "resp/protocol/reply_writer.h"
 
 namespace holdfast {
 
+class FrontClient;
 class MetricSheet;
 
 // 40 hexadecimal digits; another store is another node.
@@ -21,12 +21,14 @@ std::string cluster_shard_name(ShardId shard);
 // Whether it serves any slots. For most clients a node is either a master or a replica: they keep
 // one role for each address, and would leave out the masters that also follow somebody.
 bool leads_any_shard(const ClusterMap& map, const Member& member);
-// Whether the library with this name, as CLIENT SETINFO gives it, can take a node in both roles.
-bool takes_both_roles(std::string_view library);
+// The primary whose replica CLUSTER NODES calls this node; none if it leads a shard itself.
+Member primary_followed(const ClusterMap& map, const Member& member);
+// Whether the client can take a node in both roles, as far as its library's name tells.
+bool takes_both_roles(const FrontClient& client);
 
-void reply_cluster_slots(const ClusterMap& map, std::string_view library, ReplyWriter& reply);
+void reply_cluster_slots(const ClusterMap& map, const FrontClient& client, ReplyWriter& reply);
 // `offset`: of a member's copy of a shard; 0 where it is not known.
-void reply_cluster_shards(const ClusterMap& map, std::string_view library,
+void reply_cluster_shards(const ClusterMap& map, const FrontClient& client,
                           const std::function<uint64_t(const ClusterShard&, const Member&)>& offset,
                           ReplyWriter& reply);
 // A line of CLUSTER NODES, and all of them. `self` is marked.

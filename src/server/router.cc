@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
+#include "server/cluster_replies.h"
 #include "server/gateways/shared_keeper.h"
 #include "store/key.h"
 
@@ -268,16 +269,23 @@ bool Router::waits_for_move(uint32_t flags, const Command& command, const Route&
           (route.keyless && gives(*route.shard)));
 }
 
-// A node that leads any shard is listed as no shard's replica, and clients add its keys to those of
-// the other primaries.
-std::optional<std::vector<Shard*>> Router::shards_to_list(bool reads_backups) const {
+// Clients add the keys of a node that leads any shard to those of the other primaries. Lettuce
+// scans a replica in place of its primary, and sends no READONLY first.
+std::optional<std::vector<Shard*>> Router::shards_to_list(bool reads_backups,
+                                                          std::string_view library) const {
   std::vector<Shard*> listed = shards_.served();
-  if (!reads_backups || !shards_.in_cluster() || !hooks_.cluster_map) return listed;
+  const bool replaces_primary = !reads_backups && library.starts_with("Lettuce");
+  if (!(reads_backups || replaces_primary) || !shards_.in_cluster() || !hooks_.cluster_map) {
+    return listed;
+  }
   const ClusterMap& map = *hooks_.cluster_map();
   const Member self = hooks_.cluster_self();
-  if (std::ranges::count(map.shards, self, &ClusterShard::primary) > 0) return listed;
+  const Member primary = primary_followed(map, self);
+  if (leads_any_shard(map, self) || (replaces_primary && !primary.valid())) return listed;
   for (const ClusterShard& shard : map.shards) {
-    if (shard.slots.empty() || !shard.record.active.has(self)) continue;
+    const bool counts =
+        replaces_primary ? shard.primary() == primary : shard.record.active.has(self);
+    if (shard.slots.empty() || !counts) continue;
     Shard* copy = shards_.find(shard.id);
     if (copy != nullptr && copy->serves()) continue;
     if (copy == nullptr || !copy->shows_committed()) return std::nullopt;

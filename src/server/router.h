@@ -70,7 +70,8 @@ class Router {
   // The shards whose keys DBSIZE, KEYS, SCAN and RANDOMKEY show: those that serve here. With
   // `reads_backups`, a node that clients know as a replica adds its copies. Nothing if one of these
   // is incomplete.
-  std::optional<std::vector<Shard*>> shards_to_list(bool reads_backups) const;
+  std::optional<std::vector<Shard*>> shards_to_list(bool reads_backups,
+                                                    std::string_view library) const;
 
   // Calls visit(kind, name, device).
   template <typename Visit>

@@ -61,8 +61,8 @@ DIFFERENCES = [
                redis=of_replicas("LOST runid=$", "LOST master-host=$[?]", "LOST master-port=$0"),
                holdfast=of_replicas("LOST runid=$ID", "LOST master-host=$NAMED",
                                     "LOST master-port=$6379")),
-    Difference("Gateways hear each other through a node, so they cannot tell silence from a closed "
-               "connection. Libraries avoid an instance with either flag.",
+    Difference("A gateway that is down may have no connection to break, so it always counts as "
+               "disconnected too. Libraries avoid an instance with either flag.",
                redis=["LOST flags=$s_down,slave", "LOST flags=$s_down,sentinel"],
                holdfast=["LOST flags=$s_down,slave,disconnected",
                          "LOST flags=$s_down,sentinel,disconnected"]),

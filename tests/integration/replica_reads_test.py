@@ -232,6 +232,21 @@ def test_cluster_clients_find_replicas_and_zones():
             check_equal(wait_for("a read", lambda: c.pipeline([("EXISTS", "{b}")]) == [0]), True)
             replies = c.pipeline([("SET", "{b}", 1), ("GET", "{b}")])
             check(all(str(reply).startswith("MOVED") for reply in replies), "GET overtakes SET")
+            c("CLIENT", "TRACKING", "ON")
+            check_equal(len(c("CLUSTER", "SLOTS")[0][2:]), 1, "copies for a client that tracks")
+
+
+def test_lettuce_scans_a_replica_in_place_of_its_primary():
+    with Cluster(STEADY, coordinators=1, shards=2, gateways=1) as cluster:
+        cluster.whole()
+        cluster.healthy()
+        wait_for("primaries on two nodes", lambda: cluster.primary(1) != cluster.primary(2))
+        replica, = set(cluster.storage()) - {cluster.primary(1), cluster.primary(2)}
+        cluster.ask("g1", "MSET", "a", 1, "b", 2, timeout=30)  # Only b is in the first shard.
+        with cluster.client(replica) as c:
+            check_equal(c("KEYS", "*"), [])
+            c(*named("Lettuce"))
+            wait_for("its primary's keys", lambda: c.pipeline([("SCAN", 0)]) == [[b"0", [b"b"]]])
 
 
 if __name__ == "__main__":

@@ -57,6 +57,7 @@ def test_each_port_says_what_it_is():
                         [group.sentinels[other]] * 2 + [group.read_ports[other]])
             for words in ("GET", "k"), ("PUBLISH", "+sdown", "x"), ("CLIENT", "KILL", "ID", 1):
                 check("unknown command" in sentinel.error(*words), str(words))
+            check_equal(sentinel("CLIENT", "TRACKING", "ON", "OPTIN"), "OK")
             check_equal(replica("ROLE")[:4],
                         [b"slave", b"127.0.0.1", group.gateways[primary], b"connected"])
             check_equal([info(replica)["role"], replica("HELLO", 3)["role"],
@@ -74,10 +75,12 @@ def test_a_failure_is_told_and_the_dead_stay_listed(how):
     with Group(sentinels=True) as group:
         lost = settled(group)
         one, other = group.ports.keys() - {lost}
-        with Client(group.sentinels[one]) as listener:
+        with Client(group.sentinels[one]) as listener, Client(group.read_ports[one]) as reader:
             listener("PSUBSCRIBE", "*")
+            reader("CLIENT", "SETINFO", "LIB-NAME", "SE.Redis")
             group.servers[lost].process.send_signal(how)
             lines = events_until(listener, "+switch-master")
+            check(reader.at_end(), "StackExchange.Redis gets no reason to ask again")
         group.kill(lost)
         master = f"master mymaster 127.0.0.1 {group.gateways[lost]}"
         check(f"+sdown {master}" in lines and f"+odown {master} #quorum 1/1" in lines, lines)
@@ -95,6 +98,17 @@ def test_a_failure_is_told_and_the_dead_stay_listed(how):
         check_equal(list(listed(group.sentinels[other], "SENTINELS")), [group.sentinels[one]])
         group.start(lost)
         settled(group)
+
+
+def test_a_process_that_has_ended_is_disconnected_before_it_is_down():
+    with Group(STEADY, sentinels=True) as group:
+        lost = settled(group)
+        port = group.sentinels[lost % 3 + 1]
+        with Client(group.gateways[lost]) as c:
+            wait_for("the connections of all to all", lambda: c("CLIENT", "LIST").count(b"\n") == 7)
+        group.kill(lost)
+        check_equal(listed(port, "REPLICAS")[group.read_ports[lost]], "slave,disconnected")
+        check(b"master,disconnected" in ask(port, "SENTINEL", "MASTER", "mymaster"), "the master")
 
 
 def test_clients_are_moved_before_a_planned_stop():

@@ -22,14 +22,14 @@ Async<> cluster_info(GatewaySession& session, ClientRequest&) {
 Async<> cluster_slots(GatewaySession& session, ClientRequest&) {
   const ClusterMap& map = session.nodes.topology.map();
   co_return session.replies.answer(
-      [&](ReplyWriter& reply) { reply_cluster_slots(map, session.library_name, reply); });
+      [&](ReplyWriter& reply) { reply_cluster_slots(map, session, reply); });
 }
 
 Async<> cluster_shards(GatewaySession& session, ClientRequest&) {
   const ClusterMap& map = session.nodes.topology.map();
   co_return session.replies.answer([&](ReplyWriter& reply) {
     const auto offset = [](const ClusterShard&, const Member&) { return 0; };
-    reply_cluster_shards(map, session.library_name, offset, reply);
+    reply_cluster_shards(map, session, offset, reply);
   });
 }
 

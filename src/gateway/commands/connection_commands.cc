@@ -66,6 +66,8 @@ Async<> monitor_nodes(GatewaySession& session, ClientRequest& request) {
 // A node is asked first, because it knows whether the user may track keys. It does not know the
 // client that invalidations are redirected to, and pushes them to the gateway instead.
 Async<> change_tracking(GatewaySession& session, ClientRequest& request) {
+  // A Sentinel has no keys to track, but rueidis gives up unless it agrees.
+  if (session.port == GatewayPort::kSentinel) co_return session.replies.ok();
   const CommandArgs args = request.args;
   std::vector<std::string_view> words(args.begin(), args.begin() + 3);
   session.redirects_to = 0;

@@ -27,8 +27,11 @@ Fields fields_of(const GatewaySession& session, const Instance& instance, std::s
                  std::string flags) {
   const Address address = shown_address(session, instance.address);
   const bool is_master = flags == "master";
-  if (instance.is_down)
-    flags = (is_master ? "s_down,o_down," : "s_down,") + flags + ",disconnected";
+  if (instance.is_down) flags.insert(0, is_master ? "s_down,o_down," : "s_down,");
+  if (instance.is_down ||
+      (is_sentinel_port(session) && session.gateway.sentinel().is_disconnected(instance.run_id))) {
+    flags += ",disconnected";
+  }
   Fields fields = {{"name", name.empty() ? address.to_string() : std::string(name)},
                    {"ip", address.host},
                    {"port", std::to_string(address.port)},
@@ -166,9 +169,10 @@ Async<> settle_sentinel(GatewaySession& session) {
 
 bool is_of_sentinels(const Command& command, CommandArgs args) {
   constexpr std::string_view kNames[] = {
-      "acl|whoami",     "auth",  "client|getname", "client|id", "client|info", "client|setinfo",
-      "client|setname", "hello", "info",           "ping",      "psubscribe",  "punsubscribe",
-      "quit",           "reset", "role",           "sentinel",  "subscribe",   "unsubscribe"};
+      "acl|whoami",     "auth",           "client|getname",  "client|id",  "client|info",
+      "client|setinfo", "client|setname", "client|tracking", "hello",      "info",
+      "ping",           "psubscribe",     "punsubscribe",    "quit",       "reset",
+      "role",           "sentinel",       "subscribe",       "unsubscribe"};
   const auto has = [&kNames](const Command* each) {
     return each != nullptr && std::ranges::count(kNames, each->full_name) > 0;
   };

@@ -51,8 +51,8 @@ using Listed = std::vector<Shard*>;
 // shards speaks only for its own shard.
 std::optional<Listed> listed_shards(CommandContext& c) {
   if (c.origin.is_trial) return Listed{&c.shard()};
-  std::optional<Listed> listed =
-      c.server.router().shards_to_list(c.client.settings.reads_backups && c.within == nullptr);
+  std::optional<Listed> listed = c.server.router().shards_to_list(
+      c.client.settings.reads_backups && c.within == nullptr, c.client.library_name);
   if (!listed) c.fail(errors::kNotServed);
   return listed;
 }

@@ -111,10 +111,9 @@ bool Session::may_wait_for_readers() const {
 // node that leads nothing answers without its primary, as a replica of Redis does.
 bool Session::needs_newest() const {
   if (of_gateway()) return gateway->reads_replicas;
-  if (library_name.empty() || !server_.shards().in_cluster() || tracking != nullptr) return false;
+  if (!server_.shards().in_cluster() || !takes_both_roles(*this)) return false;
   const ServerHooks& hooks = server_.hooks();
-  return takes_both_roles(library_name) &&
-         (!settings.reads_backups || leads_any_shard(*hooks.cluster_map(), hooks.cluster_self()));
+  return !settings.reads_backups || leads_any_shard(*hooks.cluster_map(), hooks.cluster_self());
 }
 
 // A client that has just been sent to the primary took this node for it. Its reads must not

@@ -12,3 +12,4 @@ for (let i = 0; i < 100; i++) {
 const found = await Promise.all(cluster.nodes("master").map((node) => node.keys("*")));
 assert.equal(found.flat().length, 100);
 cluster.disconnect();
+console.log("ioredis_replicas.mjs: ok");

@@ -42,7 +42,7 @@ Member self_of(CommandContext& c) { return c.server.hooks().cluster_self(); }
 // --- what clients ask for ---
 
 void slots(CommandContext& c) {
-  if (const ClusterMap* map = cluster(c)) reply_cluster_slots(*map, c.client.library_name, c.reply);
+  if (const ClusterMap* map = cluster(c)) reply_cluster_slots(*map, c.client, c.reply);
 }
 
 void shards(CommandContext& c) {
@@ -52,7 +52,7 @@ void shards(CommandContext& c) {
     const Shard* here = member == self ? c.server.shards().find(shard.id) : nullptr;
     return here == nullptr ? 0 : here->commit_seq();
   };
-  reply_cluster_shards(*map, c.client.library_name, offset, c.reply);
+  reply_cluster_shards(*map, c.client, offset, c.reply);
 }
 
 void nodes(CommandContext& c) {
