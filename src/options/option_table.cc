@@ -437,8 +437,9 @@ const OptionSpec kTable[] = {
      "gateway.port uses resp.password instead, unless gateway.user is set. Make the configuration "
      "file readable only by its owner."},
     {integer(&O::gateway_connections, 1, 64), "gateway.connections", "", "connections", kAtStart,
-     "How many connections a gateway opens to each node, for each protocol version (RESP2, RESP3). "
-     "Its clients share them, and each client always uses the same one."},
+     "How many connections a gateway opens to each node, for each user, database and protocol "
+     "version. Its clients share them. Reads have as many again, so that they do not wait for "
+     "other clients' writes."},
     {integer(&O::gateway_retry_ms, 0, 3600000), "gateway.retry_ms", "", "ms", kRuntime,
      "How long a gateway retries a command that no node has run. While a primary is being "
      "replaced, clients wait up to this long, and then get an error."},

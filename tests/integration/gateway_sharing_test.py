@@ -8,6 +8,7 @@ import socket
 import pytest
 from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import connect, tag_in
+from fixtures.group import Group
 from fixtures.harness import ReplyError, Server, check, check_equal, info, main, wait_for
 
 
@@ -63,6 +64,7 @@ def test_a_cold_value_holds_up_only_its_caller():
         for n in range(200):
             c("SET", n, noise)
         wait_for("memory within the limit", lambda: int(info(node)["used_memory"]) <= 64 << 20)
+        other("GET", "other")  # The connection for reads opens, and learns what the node can do.
         c.send("ZRANK", "scores", 1)
         passed = 0
         while not has_reply(c):
@@ -138,6 +140,60 @@ def test_connections_are_pooled(cluster):
             client.send("MGET", *(tag + "none" for tag in cluster.tags))
         for client in some + more:
             check_equal(client.read(), [None] * 3)
+
+
+def accepted_by_nodes(cluster):
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(cluster.client(name)) for name in cluster.storage()]
+        return sum(int(info(node)["total_connections_received"]) for node in nodes)
+
+
+def test_the_clients_of_a_user_share_connections_and_only_their_own_rights(cluster):
+    keys = [tag + "mine" for tag in cluster.tags]
+    script = ("EVAL", "return redis.call('strlen', KEYS[1])", 1, keys[0])
+    with clients(cluster, 151) as (admin, *some):
+        admin("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+        admin("ACL", "SETUSER", "other", "on", ">secret", "~*", "+@all", "-strlen")
+        before = accepted_by_nodes(cluster)
+        for n, c in enumerate(some):
+            c("AUTH", "app" if n % 2 else "other", "secret")
+            check_equal([c("SET", key, n) for key in keys], ["OK"] * 3)
+            check_equal(c("MGET", *keys), [b"%d" % n] * 3)
+            check_equal(isinstance(c.pipeline([script])[0], ReplyError), n % 2 == 0)
+        check(accepted_by_nodes(cluster) - before < 50, "connections for each client")
+        admin("ACL", "SETUSER", "app", "off", "resetpass")
+        check_equal(some[1]("BLPOP", keys[0] + "none", 0.01), None, "a client that has logged in")
+        check("WRONGPASS" in admin.error("AUTH", "app", "secret"), "a revoked password")
+
+
+@pytest.mark.parametrize("login", [(), ("AUTH", "brief", "secret")], ids=["default", "named"])
+def test_short_connections_use_up_no_ports_and_inherit_no_watch(cluster, login):
+    key, left = (cluster.tags[0] + name for name in ("brief", "left"))
+    with clients(cluster, 1) as (admin,):
+        admin("ACL", "SETUSER", "brief", "on", ">secret", "~*", "+@all")
+        before = accepted_by_nodes(cluster)
+        for n in range(300):
+            with clients(cluster, 1) as (c,):
+                c.pipeline([login or ("PING",), ("SELECT", n % 2), ("WATCH", key)])
+                admin("INCR", left)
+                check_equal(c.pipeline([("MULTI",), ("SET", key, n), ("EXEC",)])[-1], ["OK"])
+                c.pipeline([("SELECT", 0), ("WATCH", left), ("GET", left)])
+        check(accepted_by_nodes(cluster) - before < 50, "connections for each client")
+
+
+def test_a_read_does_not_wait_for_the_write_of_another_client():
+    with Group(STEADY, gateway_ports=True) as group:
+        primary = group.primary()
+        with connect(group.gateways[primary]) as writer, connect(group.gateways[primary]) as reader:
+            writer("SET", "read", "old")
+            for node in group.ports.keys() - {primary}:
+                group.servers[node].process.send_signal(signal.SIGSTOP)
+            last = group.shard(primary)["last"]
+            writer.send("SET", "written", "new")
+            wait_for("the write in the log", lambda: group.shard(primary)["last"] > last)
+            check_equal(reader("GET", "read"), b"old")
+            check_equal(reader.pipeline([("GET", "read")] * 2), [b"old"] * 2)
+            check(not has_reply(writer), "a write without a majority")
 
 
 def test_an_option_keeps_the_order_of_a_whole_pipeline(cluster):

@@ -149,6 +149,13 @@ void Backend::mute() {
   std::ranges::fill(asked_, nullptr);
 }
 
+void Backend::call_back(const BackendOptions& options) {
+  options_.on_push = options.on_push;
+  options_.on_ready = options.on_ready;
+  options_.on_break = options.on_break;
+  answered_sequence_ = 0;
+}
+
 // HELLO, unlike PING, is allowed to every user.
 void Backend::probe() {
   if (!options_.takes_probes || !connected() || first_ != nullptr) return;

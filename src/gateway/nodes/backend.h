@@ -130,6 +130,7 @@ class Backend final : public ConnHandler, private ReplySink {
   Backend& operator=(const Backend&) = delete;
 
   const std::string& address() const { return address_; }
+  int protocol() const { return options_.protocol; }
   int database() const { return options_.database; }
   bool reads_replicas() const { return options_.reads_replicas; }
 
@@ -154,6 +155,8 @@ class Backend final : public ConnHandler, private ReplySink {
   std::string local_host() const { return connected() ? conn_->local().host : std::string(); }
   // The connection calls nobody back from now on.
   void mute();
+  // It calls back as these options say from now on.
+  void call_back(const BackendOptions& options);
   // Connects, unless it has or has just failed to.
   void open(int64_t now_ns) {
     if (state_ == State::kClosed && may_send(now_ns)) connect();

@@ -31,6 +31,7 @@ class LinkPool {
   // Closes the connection if it is one of these. Not within one of its callbacks.
   void drop(const Backend& backend);
   void close_idle(int64_t now_ns);
+  bool empty() const { return links_.empty(); }
 
  private:
   struct Link {

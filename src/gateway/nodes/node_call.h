@@ -69,7 +69,7 @@ struct Fanout {
 
 // What a connection of a session's own is for. A session has at most one of each kind to a node.
 enum class LinkUse : uint8_t {
-  kAny,   // The call needs none, unless its client has a user, a watch or tracking.
+  kAny,   // The call needs none, unless OwnLinks::are_needed().
   kNone,  // It needs none even then, because it is the gateway's question and not the user's.
   kCommands,
   kReads,   // carries the reads that a replica may answer

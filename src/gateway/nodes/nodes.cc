@@ -7,18 +7,6 @@
 #include "base/log.h"
 
 namespace holdfast {
-namespace {
-
-template <typename Visit>
-void visit_pools(const GatewayNode& node, const Visit& visit) {
-  for (const auto& of_database : node.links) {
-    for (const GatewayNode::Links& links : of_database) {
-      if (links.pool != nullptr) visit(*links.pool);
-    }
-  }
-}
-
-}  // namespace
 
 Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, const CommandTable& commands,
              std::string name, Hooks hooks)
@@ -58,9 +46,7 @@ void Nodes::every_100ms() {
   }
   retire_nodes(now_ns);
   nearest.every_100ms(now_ns);
-  for (const auto& [address, node] : topology.nodes()) {
-    visit_pools(*node, [now_ns](LinkPool& pool) { pool.close_idle(now_ns); });
-  }
+  close_idle(now_ns);
   if (busy_is_told) cut_nodes_.look(now_ns);
 }
 
@@ -72,7 +58,7 @@ std::string Nodes::why_not_ready() {
       return backend->connected() && backend->address() == node->address;
     });
     if (reached) continue;
-    shared(*node, {}, 0).open(clock().mono_ns());
+    links.usual(*node, {}, 0).open(clock().mono_ns());
     return "it is not connected to " + node->address;
   }
   return {};
@@ -80,20 +66,28 @@ std::string Nodes::why_not_ready() {
 
 // --- connections ---
 
-GatewayNode::Links& Nodes::make_links(GatewayNode& node, LinkKind kind) {
-  const auto db = static_cast<size_t>(kind.database);
-  if (db >= node.links.size()) node.links.resize(db + 1);
-  GatewayNode::Links& made = node.links[db][kind.index()];
-  BackendOptions how;
-  how.protocol = kind.protocol;
-  how.database = kind.database;
-  how.reads_replicas = kind.reads_replicas;
-  made.pool = std::make_unique<LinkPool>(context, node.address, how);
-  how.shared = how.takes_probes = true;
-  for (int i = 0; i < options().gateway_connections; ++i) {
-    made.shared.push_back(std::make_unique<Backend>(context, node.address, how));
+std::shared_ptr<SharedLinks> Nodes::links_of(const std::string& user, const std::string& password) {
+  OfUser& of_user = of_users_[{user, password}];
+  if (of_user.links == nullptr) {
+    BackendOptions how;
+    how.login = BackendOptions::Login::kClient;
+    how.user = user;
+    how.password = password;
+    of_user.links = std::make_shared<SharedLinks>(context, std::move(how));
   }
-  return made;
+  of_user.used_ns = clock().mono_ns();
+  return of_user.links;
+}
+
+void Nodes::close_idle(int64_t now_ns) {
+  links.close_idle(now_ns);
+  for (auto& [login, of_user] : of_users_) {
+    of_user.links->close_idle(now_ns);
+    if (of_user.links.use_count() > 1) of_user.used_ns = now_ns;
+  }
+  std::erase_if(of_users_, [now_ns](const auto& each) {
+    return now_ns - each.second.used_ns >= LinkPool::kIdleNs && each.second.links->is_idle();
+  });
 }
 
 Backend& Nodes::own_link(GatewayNode& node) {
@@ -107,7 +101,8 @@ Backend& Nodes::own_link(GatewayNode& node) {
 }
 
 void Nodes::drop_pooled(const Backend& backend) {
-  visit_pools(topology.node(backend.address()), [&backend](LinkPool& pool) { pool.drop(backend); });
+  links.drop_pooled(backend);
+  for (const auto& [login, of_user] : of_users_) of_user.links->drop_pooled(backend);
 }
 
 // A node that serves nothing any more answers what it has; what it never answers is given up. With

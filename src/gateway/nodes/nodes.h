@@ -8,8 +8,10 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gateway/nodes/backend.h"
@@ -17,13 +19,11 @@
 #include "gateway/nodes/held_nodes.h"
 #include "gateway/nodes/map_poller.h"
 #include "gateway/nodes/nearest_copies.h"
+#include "gateway/nodes/shared_links.h"
 #include "gateway/nodes/topology.h"
 #include "gateway/nodes/write_series.h"
 
 namespace holdfast {
-
-// A client's id has the number of its gateway in these low bits, so no other gateway gives it out.
-inline constexpr int kGatewayBits = 20;
 
 class Delivery;
 
@@ -58,6 +58,7 @@ class Nodes {
 
   BackendContext context;
   Topology topology;
+  SharedLinks links{context, {}};  // These have the gateway's own login.
   const std::string tag_name;
   NearestCopies nearest{topology, context.options, hash_of(tag_name, 0)};
   WriteSeries series;
@@ -92,12 +93,9 @@ class Nodes {
   // Why commands cannot be carried out; empty if they can. Connects to nodes, if it has not yet.
   std::string why_not_ready();
 
-  // The connection for that client's usual commands to the node.
-  Backend& shared(GatewayNode& node, LinkKind kind, uint64_t client) {
-    const auto& all = links(node, kind).shared;
-    return all.size() == 1 ? *all[0] : *all[(client >> kGatewayBits) % all.size()];
-  }
-  LinkPool& pool(GatewayNode& node, LinkKind kind) { return *links(node, kind).pool; }
+  // The connections for all clients that have logged in like this. They outlive the last of them by
+  // some seconds, because the next may be about to connect.
+  std::shared_ptr<SharedLinks> links_of(const std::string& user, const std::string& password);
   // The connection for what the gateway asks of that node by itself.
   Backend& own_link(GatewayNode& node);
   // A client has left while its command waits on that connection, which is closed if it is a
@@ -107,12 +105,12 @@ class Nodes {
  private:
   static constexpr int64_t kTickNs = 100 * kNsPerMs;
 
-  GatewayNode::Links& links(GatewayNode& node, LinkKind kind) {
-    const auto db = static_cast<size_t>(kind.database);
-    const bool made = db < node.links.size() && node.links[db][kind.index()].pool != nullptr;
-    return made ? node.links[db][kind.index()] : make_links(node, kind);
-  }
-  GatewayNode::Links& make_links(GatewayNode& node, LinkKind kind);
+  struct OfUser {
+    std::shared_ptr<SharedLinks> links;
+    int64_t used_ns = 0;
+  };
+
+  void close_idle(int64_t now_ns);
   void learned(MapPoller::Learned learned);
   void map_came(uint64_t generation_before);
   void trouble(const std::string& address);
@@ -122,6 +120,7 @@ class Nodes {
   MapPoller poller_;
   CutNodes cut_nodes_{context};
   HeldNodes held_nodes_;
+  std::map<std::pair<std::string, std::string>, OfUser> of_users_;  // by user and password
   bool map_is_told_ = false;
   uint64_t learned_revision_ = 0;
   int64_t ticked_ns_;

@@ -20,41 +20,27 @@
 
 #include "base/types.h"
 #include "gateway/nodes/backend.h"
-#include "gateway/nodes/link_pool.h"
 #include "replica/cluster_map.h"
 #include "store/key.h"
 
 namespace holdfast {
 
-// Only clients that agree in all this can share a connection.
-struct LinkKind {
-  int protocol = 2, database = 0;
-  bool reads_replicas = false;
-
-  size_t index() const { return (protocol == 3 ? 1U : 0U) + (reads_replicas ? 2U : 0U); }
-};
-
-// A storage node, by the address where it serves clients, and the connections that clients share.
+// A storage node, by the address where it serves clients.
 struct GatewayNode {
   explicit GatewayNode(std::string address_in) : address(std::move(address_in)) {}
 
   const std::string address;
-  uint16_t number = 0;         // among the topology's nodes, from 1
-  NodeId id = 0;               // in the map; 0: it is not in it
-  bool primary = false;        // it serves a slot
-  bool down = false;           // it does not report to the coordinators
-  bool leads = false;          // a shard, by the map, which may be a device
-  bool coordinates = false;    // it is no storage node, but is sent operators' commands
-  SlotId first_slot = 0;       // of those that it serves
-  int64_t retired_ns = 0;      // since when it serves none, with commands on its connections
-  int64_t unreachable_ns = 0;  // when a subscriber last tried it; 0: the last attempt succeeded
-  uint64_t lost_fences = 0;    // how often GATEWAY FENCE may not have reached it
-  struct Links {
-    std::vector<std::unique_ptr<Backend>> shared;
-    std::unique_ptr<LinkPool> pool;
-  };
-  std::vector<std::array<Links, 4>> links;  // [database][LinkKind::index()]
-  std::unique_ptr<Backend> own;             // see Nodes::own_link
+  uint16_t number = 0;           // among the topology's nodes, from 1
+  NodeId id = 0;                 // in the map; 0: it is not in it
+  bool primary = false;          // it serves a slot
+  bool down = false;             // it does not report to the coordinators
+  bool leads = false;            // a shard, by the map, which may be a device
+  bool coordinates = false;      // it is no storage node, but is sent operators' commands
+  SlotId first_slot = 0;         // of those that it serves
+  int64_t retired_ns = 0;        // since when it serves none, with commands on its connections
+  int64_t unreachable_ns = 0;    // when a subscriber last tried it; 0: the last attempt succeeded
+  uint64_t lost_fences = 0;      // how often GATEWAY FENCE may not have reached it
+  std::unique_ptr<Backend> own;  // see Nodes::own_link
 };
 
 class Topology {

@@ -78,17 +78,20 @@ bool Delivery::keeps_slot(int slot, bool roams) {
   return true;
 }
 
-bool Delivery::stays_near(bool may_be_near) {
-  if (may_be_near && nearest_generation_ == nodes_.nearest.generation()) return true;
-  return mutant(Mutant::kWriteOvertakesRead) || is_alone();
+bool Delivery::stays_in_lane(Lane best) {
+  const bool fits = reads_nearest()
+                        ? best == lane_ && nearest_generation_ == nodes_.nearest.generation()
+                        : best != Lane::kMixed;
+  return fits || mutant(Mutant::kWriteOvertakesRead) || is_alone();
 }
 
 bool Delivery::has_room(GatewayNode* node, size_t bytes) {
   // One short command always goes, so that a client is not stuck behind all who send floods.
   constexpr size_t kShortBytes = 1024;
-  if (node == nullptr || reads_nearest_ || (idle() && bytes <= kShortBytes)) return true;
-  Backend& backend =
-      links_.are_needed() ? links_.to(*node) : nodes_.shared(*node, link_kind(), client_.id());
+  if (node == nullptr || reads_nearest() || (idle() && bytes <= kShortBytes)) return true;
+  Backend& backend = links_.are_needed()
+                         ? links_.to(*node)
+                         : links_.shared().usual(*node, links_.kind(lane_), client_.id());
   if (!backend.full()) return true;
   throttled_ = true;
   ++nodes_.context.stats.throttled;
@@ -160,14 +163,14 @@ inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
   if (links_.are_needed() && call.use == LinkUse::kAny) {
     return links_.to(node, call.at_nearest ? LinkUse::kReads : LinkUse::kCommands);
   }
-  LinkKind kind = link_kind();
-  kind.reads_replicas = call.at_nearest;
-  if (!call.apart() && !detours_) return nodes_.shared(node, kind, client_.id());
-  LinkPool& pool = nodes_.pool(node, kind);
+  SharedLinks& shared = call.use == LinkUse::kAny ? links_.shared() : nodes_.links;
+  const LinkKind kind = links_.kind(reads_nearest() && !call.at_nearest ? Lane::kReads : lane_);
+  if (!call.apart() && !detours_) return shared.usual(node, kind, client_.id());
+  LinkPool& pool = shared.pool(node, kind);
   // Behind late readers, any command may have to wait for other clients.
   const bool blocks = call.blocks() || client_.clients().memory().has_late_readers();
   if (!detours_ || call.blocks()) return pool.choose(blocks);
-  Backend*& detour = detour_[&node];
+  Backend*& detour = detour_[&pool];
   if (detour == nullptr) detour = &pool.choose(blocks);
   return *detour;
 }
@@ -238,7 +241,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
 
 void Delivery::send(NodeCall& call, std::string_view bytes) {
   slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
-  call.at_nearest = reads_nearest_ && call.read_only() && call.command != nullptr;
+  call.at_nearest = reads_nearest() && call.read_only() && call.command != nullptr;
   if (try_send(call, bytes)) return;
   if (call.watched()) return refuse_watched(call, std::string(call.why));
   call.bytes = keep_bytes(bytes);
@@ -575,7 +578,7 @@ bool Delivery::resend(NodeCall& call, int64_t now_ns) {
   // Even with no time for retries, a read gets from the nearest copy to the primary.
   const bool has_time =
       now_ns - call.refused_ns <= limit_ns ||
-      (reads_nearest_ && call.attempts == 0 && call.refused == RefusalKind::kMoved);
+      (reads_nearest() && call.attempts == 0 && call.refused == RefusalKind::kMoved);
   const bool is_late = !turned_away && (call.fails_fast || !has_time);
   if (call.overtaken || is_late) {
     if (call.lost()) {

@@ -6,7 +6,7 @@
 //    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
 //    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
 //    write. A script that may use undeclared keys is in flight only with commands of its own slot.
-//    Reads at the nearest copies are never in flight together with other commands.
+//    Reads in a lane for reads are never in flight together with other commands.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -66,11 +66,14 @@ class Delivery final : public ReplySink {
     run_alone();
     return !alone_;
   }
-  // `may_be_near`: the command is a read for the nearest copy. It goes to the primary all the same
-  // if other commands are on their way there, which saves a wait.
-  bool choose_copy(bool may_be_near) {
-    if (!idle()) return !reads_nearest_ || stays_near(may_be_near);
-    reads_nearest_ = may_be_near;
+  // `best`: the lane that suits the command. It follows the commands that are on their way if their
+  // lane can carry it, which saves a wait.
+  bool choose_lane(Lane best, bool last = true) {
+    only_reads_ = only_reads_ && best != Lane::kMixed;
+    if (!idle()) return lane_ == Lane::kMixed || stays_in_lane(best);
+    // A write would have to wait for the reads before it, so a pipeline is judged by the last one.
+    lane_ = best == Lane::kReads && !last && !only_reads_ ? Lane::kMixed : best;
+    only_reads_ = best != Lane::kMixed;
     nearest_generation_ = nodes_.nearest.generation();
     return true;
   }
@@ -123,8 +126,8 @@ class Delivery final : public ReplySink {
   }
   bool wait_for_unnamed();
   bool keeps_slot(int slot, bool roams);
-  bool stays_near(bool may_be_near);
-  LinkKind link_kind() const { return {client_.reply.protocol(), client_.settings.db}; }
+  bool stays_in_lane(Lane best);
+  bool reads_nearest() const { return lane_ == Lane::kNearestReads; }
   GatewayNode* node_for(const NodeCall& call);
   void send_to_primary(NodeCall& call, bool is_unreachable);
   Backend& link_for(const NodeCall& call, GatewayNode& node);
@@ -172,7 +175,8 @@ class Delivery final : public ReplySink {
   WriteSeries::Series series_ = nodes_.series.take();
   std::string tag_;  // see tag_of()
 
-  bool reads_nearest_ = false;  // holds for all calls since it was last idle
+  Lane lane_ = Lane::kMixed;  // of all calls since it was last idle
+  bool only_reads_ = false;   // All these calls are reads.
   uint64_t nearest_generation_ = 0;
   int slot_in_flight_ = -1;  // of all calls since it was last idle; -1: they have several
   bool roams_ = false;       // One of these calls may use keys that it has not declared.
@@ -180,9 +184,9 @@ class Delivery final : public ReplySink {
   // costs a command, so a client is not named while it sends one request at a time.
   bool is_named_ = false, sent_unnamed_ = false;
   bool overlaps_ = false;  // It has sent a request behind an unnamed one.
-  // Within retry(): the calls were turned away, and take one pooled connection to each node.
+  // Within retry(): the calls were turned away, and take one connection of each pool.
   bool detours_ = false;
-  std::map<const GatewayNode*, Backend*> detour_;
+  std::map<const LinkPool*, Backend*> detour_;
   const Backend* last_sent_ = nullptr;
   Nodes::MessageWay published_at_;
 };

@@ -21,6 +21,15 @@ bool has_clients_protocol(LinkUse use) {
 
 }  // namespace
 
+// A client may leave in the middle of a watch.
+OwnLinks::~OwnLinks() {
+  std::erase_if(
+      links_, [](const Link& link) { return !link.is_borrowed || link.backend->unanswered() > 0; });
+  if (links_.empty() || !may_share()) return;
+  unwatch_everywhere();
+  give_back();
+}
+
 bool OwnLinks::has_nodes_user() const {
   return client_.user == &client_.front.access().unrestricted_user();
 }
@@ -77,9 +86,21 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
       owner_.on_link_settled();
     };
   }
-  links_.push_back(
-      {&node, use, std::make_unique<Backend>(nodes_.context, node.address, std::move(how))});
-  return *links_.back().backend;
+  const bool borrows = use == LinkUse::kCommands && watch.is_on() && may_share();
+  std::unique_ptr<Backend> backend = borrows ? shared().take_spare(node, kind()) : nullptr;
+  if (backend != nullptr) {
+    backend->call_back(how);
+  } else {
+    backend = std::make_unique<Backend>(nodes_.context, node.address, std::move(how));
+  }
+  return *links_.emplace_back(Link{&node, use, borrows, std::move(backend)}).backend;
+}
+
+void OwnLinks::give_back() {
+  for (Link& link : links_) {
+    if (link.is_borrowed) shared().keep_spare(*link.node, std::move(link.backend));
+  }
+  std::erase_if(links_, [](const Link& link) { return link.backend == nullptr; });
 }
 
 void OwnLinks::drop_if(const std::function<bool(const Link&)>& which) {
@@ -109,6 +130,9 @@ void OwnLinks::set_user(std::string_view user, std::string_view password) {
   if (user != user_ || password != password_) drop_all();
   user_ = user;
   password_ = password;
+  const bool is_shared = has_user() && !has_nodes_user() && nodes_.options().resp_shared_users &&
+                         client_.front.access().shared().users.contains(user_);
+  of_user_ = is_shared ? nodes_.links_of(user_, password_) : nullptr;
 }
 
 void OwnLinks::enter_database(int database) {

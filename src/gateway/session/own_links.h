@@ -1,9 +1,12 @@
 // OwnLinks: a client's own connections to the nodes, and what a server would keep for that client:
 // its user, its watch, its tracking and MONITOR.
 //
-// G6 A client that has any of this sends its commands over its own connections. Each of them sets
-//    the state up in its greeting, so that it survives a failover. What cannot survive is made
-//    known: the watch counts as spoiled, and the client is told to forget its cache.
+// G6 A client sends its commands over connections that have this state. Each of them sets it up in
+//    its greeting, so that it survives a failover. What cannot survive is made known: the watch
+//    counts as spoiled, and the client is told to forget its cache.
+//
+// The clients of a shared user share their connections, and a watch only borrows one. Any other
+// user may get a new password at the nodes unseen, so its clients keep the connections they have.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -47,12 +50,20 @@ class OwnLinks {
   // All outlive the links.
   OwnLinks(FrontClient& client, Nodes& nodes, Owner& owner)
       : client_(client), nodes_(nodes), owner_(owner) {}
+  ~OwnLinks();
+  OwnLinks(const OwnLinks&) = delete;
+  OwnLinks& operator=(const OwnLinks&) = delete;
 
   Watch watch;
   // While this is set, a connection that comes up does not tell the client to forget its cache.
   bool confirming = false;
 
-  bool are_needed() const { return watch.is_on() || client_.tracking != nullptr || has_user(); }
+  bool are_needed() const { return watch.is_on() || !may_share(); }
+  // The connections for the client's commands while it needs none of its own.
+  SharedLinks& shared() const { return of_user_ != nullptr ? *of_user_ : nodes_.links; }
+  LinkKind kind(Lane lane = Lane::kMixed) const {
+    return {client_.reply.protocol(), client_.settings.db, lane};
+  }
   Backend& to(GatewayNode& node, LinkUse use = LinkUse::kCommands);
   // For a connection as the client's user.
   BackendOptions options(int protocol) const;
@@ -72,8 +83,10 @@ class OwnLinks {
   void protocol_changed();
   // EXEC ends a watch only at its own node. The others are told by unwatch_if_due().
   void unwatch_later() { unwatches_ = true; }
+  // REQUIRES: all of the client's commands are answered.
   void unwatch_if_due() {
     if (unwatches_) unwatch_everywhere();
+    if (!links_.empty() && !are_needed()) give_back();
   }
 
   // The command that makes a new connection track as this client has asked; empty if it does not.
@@ -87,9 +100,12 @@ class OwnLinks {
   struct Link {
     GatewayNode* node;
     LinkUse use;
+    bool is_borrowed;  // It was taken for a watch, and has no other state at its node.
     std::unique_ptr<Backend> backend;
   };
 
+  bool may_share() const { return client_.tracking == nullptr && (!has_user() || of_user_); }
+  void give_back();
   void drop_if(const std::function<bool(const Link&)>& which);
   void unwatch_everywhere();
 
@@ -97,6 +113,7 @@ class OwnLinks {
   Nodes& nodes_;
   Owner& owner_;
   std::string user_, password_;
+  std::shared_ptr<SharedLinks> of_user_;  // null unless the user is named and shared
   std::vector<Link> links_;
   std::vector<std::unique_ptr<Backend>> dropped_;  // They may be in the middle of a callback.
   bool unwatches_ = false;

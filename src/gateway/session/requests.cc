@@ -73,14 +73,18 @@ const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* 
 }
 
 // Only a primary tells of changes, so a client that caches or watches reads there.
-inline bool GatewaySession::may_read_nearest(const ClientRequest& request) const {
-  const bool wants =
+inline Lane GatewaySession::lane_for(const ClientRequest& request) const {
+  if (!request.command->suits_replicas || request.plan->route == CommandRoute::kHere ||
+      request.queued || request.traced || tracking != nullptr || links.watch.is_on() ||
+      !nodes.are_holdfast()) {
+    return Lane::kMixed;
+  }
+  const bool wants_nearest =
       settings.reads_backups || port == GatewayPort::kRead || nodes.options().gateway_reads_nearest;
-  if (!wants || !request.command->suits_replicas) return false;
   const bool has_no_shard =
       !nodes.topology.unsharded && request.command->has(kNoMandatoryKeys) && request.args[2] == "0";
-  return !has_no_shard && request.plan->route != CommandRoute::kHere && !request.queued &&
-         !request.traced && tracking == nullptr && !links.watch.is_on() && nodes.are_holdfast();
+  if (wants_nearest && !has_no_shard) return Lane::kNearestReads;
+  return links.are_needed() ? Lane::kMixed : Lane::kReads;
 }
 
 // `request` has only `raw` and `last` so far.
@@ -113,7 +117,8 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
     if (const Verdict verdict = admit_unusual(request); verdict != Verdict::kGoes) return verdict;
   }
   const bool moved = generation_ != topology.generation();
-  if (!delivery.takes_more(request.last) || !delivery.choose_copy(may_read_nearest(request))) {
+  if (!delivery.takes_more(request.last) ||
+      !delivery.choose_lane(lane_for(request), request.last)) {
     return Verdict::kLater;
   }
   if (((request.plan->alone && !request.queued) || moved) && !delivery.is_alone())
@@ -259,9 +264,9 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
   }
   if (request.plan->script == ScriptUse::kBySha && request.scripts.empty()) {
     co_await find_script(*this, request, request.args[1]);
-    if (!note_script(*this, request) && may_read_nearest(request)) {
+    if (!note_script(*this, request) && lane_for(request) == Lane::kNearestReads) {
       co_await all_answered();
-      delivery.choose_copy(false);  // A replica may still have a script that was flushed.
+      delivery.choose_lane(Lane::kMixed);  // A replica may still have a script that was flushed.
     }
   }
   if (has_handler(request)) {

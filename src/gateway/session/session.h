@@ -166,7 +166,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool execute(CommandArgs words, std::string_view raw);
   Verdict admit(CommandArgs words, ClientRequest& request);
   const Command* at_own_port(const Command* command, CommandArgs* words, ClientRequest& request);
-  bool may_read_nearest(const ClientRequest& request) const;
+  Lane lane_for(const ClientRequest& request) const;
   Verdict admit_unusual(ClientRequest& request);
   Verdict await_map(const ClientRequest& request);
   bool awaits_subscribers(const ClientRequest& request);

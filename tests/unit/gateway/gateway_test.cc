@@ -500,6 +500,8 @@ const std::string kBlamed = "a primary was replaced because it computed";
 TEST_CASE("gateway: what has held a primary is not sent to the next, but its neighbours are (G4)") {
   HeldWorld w;
   auto heavy = w.client(), quick = w.client(), late = w.client();
+  late->send("GET k\r\n");  // A fake node would greet a new connection even while it is held.
+  REQUIRE(w.gets(*late, "+GET\r\n"));
   heavy->send("MULTI\r\nSORT k\r\nEXEC\r\nGET k\r\n");
   w.sim.run_for(5);
   quick->send("INCR n\r\n");
@@ -508,7 +510,7 @@ TEST_CASE("gateway: what has held a primary is not sent to the next, but its nei
   CHECK(heavy->received.starts_with("+OK\r\n+QUEUED\r\n-UNKNOWN " + kBlamed));
   CHECK(heavy->received.ends_with("carried out or not\r\n+GET\r\n"));
   CHECK(quick->received == ":1\r\n");
-  CHECK(late->received == "+LRANGE\r\n");
+  CHECK(late->received == "+GET\r\n+LRANGE\r\n");
 }
 
 TEST_CASE("gateway: several suspects of a hold are sent again one at a time (G4)") {
