@@ -165,6 +165,17 @@ std::string_view ClusterMap::state_of(const NodeRecord& node) const {
   return node.state == NodeState::kLeaving && empty ? "empty" : node_state_name(node.state);
 }
 
+bool ClusterMap::leads_any_shard(const Member& member) const {
+  return std::ranges::count(shards, member, &ClusterShard::primary) > 0;
+}
+
+const ClusterShard* ClusterMap::shard_followed(const Member& member) const {
+  const auto found = std::ranges::find_if(shards, [&member](const ClusterShard& shard) {
+    return shard.primary().valid() && shard.record.active.has(member);
+  });
+  return found == shards.end() || leads_any_shard(member) ? nullptr : &*found;
+}
+
 uint64_t ClusterMap::primaries_on(const NodeRecord& node) const {
   const Member self{node.id, node.store};
   return static_cast<uint64_t>(std::ranges::count_if(

@@ -148,6 +148,9 @@ struct ClusterMap {
   const Move* move_of(ShardId id) const;
   // As operators are told: who leaves is "empty" when nothing of any shard is there, nor will be.
   std::string_view state_of(const NodeRecord& node) const;
+  bool leads_any_shard(const Member& member) const;
+  // The shard whose primary CLUSTER NODES names as that member's master; null if it leads one.
+  const ClusterShard* shard_followed(const Member& member) const;
   uint64_t primaries_on(const NodeRecord& node) const;
   uint64_t copies_on(const NodeRecord& node) const;
   // Whether that store is a node's, or a member of a shard.

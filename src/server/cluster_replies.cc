@@ -27,14 +27,6 @@ bool is_down(const ClusterMap& map, NodeId node) {
   return known == nullptr || known->state == NodeState::kDown;
 }
 
-// A node that leads nothing follows the primary of a shard that it has.
-const ClusterShard* shard_followed(const ClusterMap& map, const Member& member) {
-  const auto found = std::ranges::find_if(map.shards, [&member](const ClusterShard& shard) {
-    return shard.primary().valid() && shard.record.active.has(member);
-  });
-  return found == map.shards.end() || leads_any_shard(map, member) ? nullptr : &*found;
-}
-
 std::string_view zone_of(const ClusterMap& map, NodeId node) {
   const NodeRecord* known = map.node(node);
   return known == nullptr ? std::string_view() : known->zone;
@@ -49,7 +41,7 @@ std::vector<Member> members_of(const ClusterMap& map, const ClusterShard& shard,
   for (const Member& member : shard.record.active.members) {
     const bool in_both_roles =
         member != shard.primary() && takes_both_roles(client) && !is_down(map, member.node);
-    if (in_both_roles || !leads_any_shard(map, member)) members.push_back(member);
+    if (in_both_roles || !map.leads_any_shard(member)) members.push_back(member);
   }
   return members;
 }
@@ -79,16 +71,6 @@ std::string cluster_node_name(const Member& member) {
 }
 
 std::string cluster_shard_name(ShardId shard) { return fmt::format("{:040x}", shard); }
-
-bool leads_any_shard(const ClusterMap& map, const Member& member) {
-  return std::ranges::any_of(map.shards,
-                             [&](const ClusterShard& shard) { return shard.primary() == member; });
-}
-
-Member primary_followed(const ClusterMap& map, const Member& member) {
-  const ClusterShard* shard = shard_followed(map, member);
-  return shard == nullptr ? Member() : shard->primary();
-}
 
 // The name "valkey" is that of valkey-go. Given such nodes, redis-py and node-redis leave primaries
 // out of their scans, and Valkey Glide sends all slots to one primary. A client that tracks keys
@@ -154,7 +136,7 @@ void reply_cluster_shards(const ClusterMap& map, const FrontClient& client,
 std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, const Member& self) {
   const Member member{node.id, node.store};
   const Address address = client_address(map, node.id);
-  const ClusterShard* followed = shard_followed(map, member);
+  const ClusterShard* followed = map.shard_followed(member);
   const Member follows = followed == nullptr ? Member() : followed->primary();
   Epoch epoch = followed == nullptr ? 0 : followed->record.active.epoch;
   std::string owned;
@@ -195,7 +177,7 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
     newest = std::max(newest, shard.record.active.epoch);
   }
   for (const NodeRecord& node : map.nodes) {
-    if (leads_any_shard(map, {node.id, node.store})) ++masters;
+    if (map.leads_any_shard({node.id, node.store})) ++masters;
   }
   t.gauge("cluster_state", "redis_cluster_state", MetricValue::word(ok == kSlotCount, "ok", "fail"),
           "1 (ok) if all slots are served.");

@@ -18,12 +18,8 @@ class MetricSheet;
 std::string cluster_node_name(const Member& member);
 std::string cluster_shard_name(ShardId shard);
 
-// Whether it serves any slots. For most clients a node is either a master or a replica: they keep
+// Whether the client can take a node in both roles, as far as its library's name tells. Most keep
 // one role for each address, and would leave out the masters that also follow somebody.
-bool leads_any_shard(const ClusterMap& map, const Member& member);
-// The primary whose replica CLUSTER NODES calls this node; none if it leads a shard itself.
-Member primary_followed(const ClusterMap& map, const Member& member);
-// Whether the client can take a node in both roles, as far as its library's name tells.
 bool takes_both_roles(const FrontClient& client);
 
 void reply_cluster_slots(const ClusterMap& map, const FrontClient& client, ReplyWriter& reply);

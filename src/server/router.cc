@@ -6,7 +6,6 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
-#include "server/cluster_replies.h"
 #include "server/gateways/shared_keeper.h"
 #include "store/key.h"
 
@@ -280,11 +279,11 @@ std::optional<std::vector<Shard*>> Router::shards_to_list(bool reads_backups,
   }
   const ClusterMap& map = *hooks_.cluster_map();
   const Member self = hooks_.cluster_self();
-  const Member primary = primary_followed(map, self);
-  if (leads_any_shard(map, self) || (replaces_primary && !primary.valid())) return listed;
+  const ClusterShard* followed = map.shard_followed(self);
+  if (map.leads_any_shard(self) || (replaces_primary && followed == nullptr)) return listed;
   for (const ClusterShard& shard : map.shards) {
     const bool counts =
-        replaces_primary ? shard.primary() == primary : shard.record.active.has(self);
+        replaces_primary ? shard.primary() == followed->primary() : shard.record.active.has(self);
     if (shard.slots.empty() || !counts) continue;
     Shard* copy = shards_.find(shard.id);
     if (copy != nullptr && copy->serves()) continue;

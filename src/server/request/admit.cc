@@ -113,7 +113,7 @@ bool Session::needs_newest() const {
   if (of_gateway()) return gateway->reads_replicas;
   if (!server_.shards().in_cluster() || !takes_both_roles(*this)) return false;
   const ServerHooks& hooks = server_.hooks();
-  return !settings.reads_backups || leads_any_shard(*hooks.cluster_map(), hooks.cluster_self());
+  return !settings.reads_backups || hooks.cluster_map()->leads_any_shard(hooks.cluster_self());
 }
 
 // A client that has just been sent to the primary took this node for it. Its reads must not

@@ -70,14 +70,14 @@ void replicas(CommandContext& c) {
   }
   if (master == nullptr) return c.fail("ERR Unknown node " + std::string(c.args[2]));
   const Member primary{master->id, master->store};
-  if (!leads_any_shard(*map, primary)) return c.fail("ERR The specified node is not a master");
+  if (!map->leads_any_shard(primary)) return c.fail("ERR The specified node is not a master");
   std::vector<std::string> lines;
   for (const NodeRecord& node : map->nodes) {
     const Member member{node.id, node.store};
     const bool follows = std::ranges::any_of(map->shards, [&](const ClusterShard& shard) {
       return shard.primary() == primary && shard.record.active.has(member);
     });
-    if (follows && !leads_any_shard(*map, member))
+    if (follows && !map->leads_any_shard(member))
       lines.push_back(cluster_node_line(*map, node, self_of(c)));
   }
   c.reply.array(lines.size());
@@ -132,7 +132,7 @@ Shard* shard_shown_for(CommandContext& c, SlotId slot) {
   const Member self = self_of(c);
   const auto mapped = std::ranges::find(map.shards, shard->id(), &ClusterShard::id);
   const bool is_own = mapped != map.shards.end() && mapped->primary() == self;
-  return is_own || !leads_any_shard(map, self) ? shard : nullptr;
+  return is_own || !map.leads_any_shard(self) ? shard : nullptr;
 }
 
 void count_keys_in_slot(CommandContext& c) {
