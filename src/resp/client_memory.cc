@@ -66,10 +66,12 @@ void ClientMemory::relieve() {
     if (strict()) close_largest(large);
     has_unused_ = !strict() && used_ && used_() < options_.memory_limit;
     if (!has_unused_) close_silent(large);
+    if (!waiting_.empty() && floods(2)) close_slowest(large);
     slows_publishers_ = std::ranges::any_of(large, is_flooded_subscriber);
     rests_ = sum_.all > limit();
     if (rests_) reactor_.run_after(kRestMs, lifetime_.guard([this] { rests_ = false; }));
   }
+  if (!floods(1)) slowed_ms_ = 0;
   slows_publishers_ = slows_publishers_ && floods(2);
   if (slows_publishers_ && !looks) return;
   for (const uint64_t id : std::exchange(waiting_, {})) {
@@ -113,6 +115,17 @@ void ClientMemory::close_silent(const std::vector<Client*>& large) {
     client->evict("it has stopped reading, and clients take too much memory");
     if (was_largest) count_all();
   }
+}
+
+// REQUIRES: publishers have waited since the last look.
+void ClientMemory::close_slowest(const std::vector<Client*>& large) {
+  constexpr int64_t kMaxSlowedMs = 2000;
+  slowed_ms_ += kRestMs;
+  const auto slowest = std::ranges::find_if(large, [](const Client* client) {
+    return is_flooded_subscriber(client) && !client->carries_others();
+  });
+  if (slowed_ms_ <= kMaxSlowedMs || slowest == large.end()) return;
+  (*slowest)->evict("it reads its messages too slowly, and has held up their publishers");
 }
 
 }  // namespace holdfast

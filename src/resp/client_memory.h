@@ -11,7 +11,8 @@
 //
 // A client is *flooded* if most of its backlog is messages that it did not ask for one by one. To
 // stop its requests does not help. So when such clients have twice the share, publishers are
-// slowed, and the more they have, the sooner one counts as having stopped.
+// slowed, and the more they have, the sooner one counts as having stopped. That gets a subscriber
+// over a burst. One that does not catch up is closed, or it would set the pace for all others.
 //
 // No client is closed and no publisher is slowed while the whole process is below memory.limit.
 // A client whose class has an output limit of the operator's choice is held to that limit instead,
@@ -126,7 +127,7 @@ class ClientMemory {
 
   // Behind the writes of each turn.
   void turn_end() {
-    if (sum_.all > limit() || slows_publishers_ || !waiting_.empty()) relieve();
+    if (sum_.all > limit() || slows_publishers_ || slowed_ms_ > 0 || !waiting_.empty()) relieve();
   }
 
  private:
@@ -150,6 +151,7 @@ class ClientMemory {
   std::vector<Client*> largest_first() const;
   void close_largest(const std::vector<Client*>& large);
   void close_silent(const std::vector<Client*>& large);
+  void close_slowest(const std::vector<Client*>& large);
 
   Reactor& reactor_;
   const Options& options_;
@@ -157,9 +159,10 @@ class ClientMemory {
   std::map<uint64_t, Client*> clients_;
   Amount sum_;
   std::shared_ptr<UnreadReplies> unread_ = std::make_shared<UnreadReplies>();
-  uint64_t largest_ = 0;  // since count_all()
-  uint64_t sender_ = 0;   // whose turn it is to send its whole pipeline
-  int64_t sent_ms_ = 0;   // when it last used that turn
+  uint64_t largest_ = 0;   // since count_all()
+  uint64_t sender_ = 0;    // whose turn it is to send its whole pipeline
+  int64_t sent_ms_ = 0;    // when it last used that turn
+  int64_t slowed_ms_ = 0;  // how long publishers have waited since the flood was below one share
   bool slows_publishers_ = false;
   bool rests_ = false;       // between two looks at all clients
   bool has_unused_ = false;  // At the last look, the process was below memory.limit.

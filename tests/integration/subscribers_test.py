@@ -237,6 +237,29 @@ def test_a_flooded_subscriber_slows_only_its_own_publishers():
         check_equal([healthy.read()[1] for _ in range(240)][-1], b"flood-too")
 
 
+def test_a_subscriber_that_stays_slow_is_closed_and_does_not_set_the_pace():
+    message, done = b"x" * 20_000, threading.Event()
+
+    def read_slowly():
+        while not done.wait(0.003):
+            slow.read()
+
+    with Server("memory.limit=16mb") as server, server.client() as c, server.client() as slow, \
+            server.client() as healthy, ThreadPoolExecutor(1) as pool:
+        for subscriber in slow, healthy:
+            subscriber("SUBSCRIBE", "news")
+        pool.submit(read_slowly)
+        try:
+            for _ in range(500):
+                heard_by = c.pipeline([("PUBLISH", "news", message)] * 10)
+                check(all(healthy.read()[2] == message for _ in heard_by), "messages differ")
+                if 1 in heard_by:
+                    break
+        finally:
+            done.set()
+        check("too slowly" in server.log(), server.log())
+
+
 def test_pipelined_messages_keep_their_order_when_their_node_stops_serving():
     with doors_of(ClusterDoors, shards=1) as doors, connect(doors.ports["lone"]) as c, \
             ThreadPoolExecutor(1) as pool:
