@@ -8,6 +8,7 @@ program to measure (default: build/holdfast).
 
 Sections, all of them by default, in this order:
 
+production  what a request costs in a server, a group and clusters, with named users and TLS
 volatile  engine mem beside Redis and Valkey without persistence
 durable   engine disk beside both with appendfsync always, Redis without persistence, engine rocks
 suite     all tests of redis-benchmark: engine disk beside both without persistence
@@ -76,6 +77,7 @@ from benchmark.large import large
 from benchmark.latency import latency
 from benchmark.memory import memory
 from benchmark.overload import overload
+from benchmark.production import production
 from benchmark.queues import add_queue_options, queues
 from benchmark.reads import reads
 from benchmark.replicated import replicated
@@ -90,10 +92,10 @@ from benchmark.tiered import add_tiered_options, tiered
 from benchmark.tls import tls
 from benchmark.wal import wal
 
-SECTIONS = {s.__name__: s for s in (volatile, durable, suite, commands, applications, threads,
-                                    gateway, reads, spanning, replicated, restart, latency, memory,
-                                    large, scrape, tls, copies, wal, few, documents, queues, tiered,
-                                    overload, rollback, against, instructions)}
+SECTIONS = {s.__name__: s for s in (production, volatile, durable, suite, commands, applications,
+                                    threads, gateway, reads, spanning, replicated, restart, latency,
+                                    memory, large, scrape, tls, copies, wal, few, documents, queues,
+                                    tiered, overload, rollback, against, instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 

@@ -2,7 +2,6 @@
 three gateways, beside that of the primary when it has them all."""
 import argparse
 import concurrent.futures
-import dataclasses
 import pathlib
 import re
 import statistics
@@ -10,21 +9,11 @@ import subprocess
 from collections.abc import Sequence
 
 from benchmark.replicated import Group
-from benchmark.servers import benchmark, encoded, fail, pipe_in, settle
+from benchmark.servers import Door, benchmark, encoded, fail, pipe_in, settle
 
 HASHES, FIELDS, CLIENTS = 2000, 50, 150
 CASES = {"HGETALL": (["HGETALL", "hash:__rand_int__"], 150_000),
          "FT.SEARCH": (["FT.SEARCH", "hashes", "@f0:{v7}", "SORTBY", "f1"], 15_000)}
-
-
-@dataclasses.dataclass
-class Door:
-    """The port of a gateway."""
-    name: str
-    port: int
-
-    def check_alive(self) -> None:
-        pass
 
 
 def bytes_between(group: Group) -> int:
@@ -65,7 +54,7 @@ def reads(options: argparse.Namespace, directory: pathlib.Path) -> None:
     for name, (command, requests) in CASES.items():
         runs = [(spread(group, alone, command, requests)[0],
                  *spread(group, everywhere, command, requests)) for _ in range(options.runs)]
-        one, busiest, between = map(statistics.median, zip(*runs))
+        one, busiest, between = (statistics.median(each) for each in zip(*runs))
         print(f"| `{name}` | {one:.1f} | {busiest:.1f} | {busiest / one:.2f} | {between:.0f} |",
               flush=True)
     group.stop()

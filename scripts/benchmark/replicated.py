@@ -73,21 +73,25 @@ class Group(Nodes):
 
 
 class Cluster(Nodes):
-    """Three coordinators, three storage nodes that each have a copy of all shards, a gateway."""
+    """Three coordinators, a lone gateway, and as many shards as storage nodes, with three copies
+    each. `gateways` gives the ports of the storage nodes' own gateways."""
 
-    def __init__(self, directory: pathlib.Path, sets: Sequence[str]) -> None:
+    def __init__(self, directory: pathlib.Path, sets: Sequence[str], size: int = 3,
+                 gateways: bool = False) -> None:
         super().__init__(directory)
         # A node that restarts needs its ports again, and the kernel gives those from 32768 on to
         # connections.
         base = 20000 + free_port() % 12000
-        common = ["cluster.shards=3", "cluster.replicas=3", "cluster.first_nodes=3",
+        common = [f"cluster.shards={size}", "cluster.replicas=3", f"cluster.first_nodes={size}",
                   "cluster.coordinators=" + " ".join(
                       f"{n}=127.0.0.1:{base + 100 + n}/{base + n}" for n in (1, 2, 3))]
         for n in (1, 2, 3):
             self.add(f"c{n}", base + n, "mode=coordinator", f"cluster.node={n}", *common)
-        for n in (11, 12, 13):
+        self.gateways = [base + 41 + n for n in range(size) if gateways]
+        for n in range(11, 11 + size):
             self.add(f"s{n}", base + n, "mode=storage", f"cluster.node={n}", *common, *sets,
-                     f"cluster.listen=127.0.0.1:{base + 100 + n}")
+                     f"cluster.listen=127.0.0.1:{base + 100 + n}",
+                     f"gateway.port={base + 30 + n if gateways else 0}")
         self.port = base + 21
         self.add("g21", self.port, "mode=gateway", "cluster.node=21", *common, *sets)
         self.await_health()

@@ -1,6 +1,7 @@
 """The servers that are compared, and what loads them."""
 import contextlib
 import csv
+import dataclasses
 import io
 import os
 import pathlib
@@ -32,6 +33,17 @@ class Asked(Protocol):
     port: int
 
     def check_alive(self) -> None: ...
+
+
+@dataclasses.dataclass
+class Door:
+    """A port that takes load, such as a gateway's inside a node."""
+    name: str
+    port: int
+    tls_port: int | None = None  # if it is another than `port`
+
+    def check_alive(self) -> None:
+        pass
 
 
 class Rival:

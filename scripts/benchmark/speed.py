@@ -127,7 +127,7 @@ def count_work(servers: Sequence[Rival], cases: Sequence[Case],
         requests = int(options.requests * share)
         line = f"{name:<21}"
         for server in turns(servers, 1):
-            counts = counters.counted(server.process.pid,
+            counts = counters.counted([server.process.pid],
                                       lambda: benchmark(server, args, requests, options.keys))
             line += f"{' / '.join(f'{count / requests:,.0f}' for count in counts) or '-':>21}"
         print(line, flush=True)

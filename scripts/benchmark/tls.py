@@ -32,15 +32,20 @@ def holdfast_tls(directory: pathlib.Path) -> list[str]:
     return [f"tls.cert_file={cert}", f"tls.key_file={key}", "tls.clients=no"]
 
 
+def rival_tls(directory: pathlib.Path, port: int) -> list[str]:
+    """The options that give a rival a second port, for TLS."""
+    cert, key = certificate(directory)
+    return ["--tls-port", str(port), "--tls-cert-file", cert, "--tls-key-file", key,
+            "--tls-auth-clients", "no"]
+
+
 def start_rivals(directory: pathlib.Path, programs: Sequence[Program],
                  io_threads: int) -> list[Rival]:
     """Servers without persistence that have a second port for TLS."""
-    cert, key = certificate(directory)
     servers = []
     for program in programs:
         port = free_port()
-        more = ["--tls-port", str(port), "--tls-cert-file", cert, "--tls-key-file", key,
-                "--tls-auth-clients", "no", "--io-threads", str(io_threads)]
+        more = [*rival_tls(directory, port), "--io-threads", str(io_threads)]
         server = start_redis(directory, None, f"{program.name}-{io_threads}", more, program.server)
         server.tls_port = port
         servers.append(server)

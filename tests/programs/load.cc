@@ -8,6 +8,7 @@
 //        [--wait REPLICAS]     each batch ends with WAIT, whose answer has to be at least that
 //        [--waitaof REPLICAS]  the same with WAITAOF, for the server's own file, too
 //        [--tls]               over TLS, whatever the server's certificate
+//        [--user NAME --pass PASSWORD]
 //        [--zipf N]            see kZipf
 //   load [OPTION]... WORD...   sends this command instead of a test, or several with a word ";"
 //                              between them; see kRandom, kZipf, kClient and kHex. With -t multi,
@@ -42,7 +43,7 @@ using Clock = std::chrono::steady_clock;
 using Words = std::vector<std::string>;
 
 struct Options {
-  std::string test;
+  std::string test, user, password;
   Words words;  // a command that takes the place of a test
   int port = 6379, clients = 50, pipeline = 1, wait = 0;
   bool wait_for_files = false, tls = false;
@@ -204,6 +205,12 @@ class Client {
 
   int fd() const { return fd_; }
 
+  void log_in(const Options& options) {
+    write_all(encoded({"AUTH", options.user, options.password}));
+    std::vector<char> buffer(256);
+    for (awaited_ = 1; !receive(buffer, {});) continue;
+  }
+
   void make_batch(const std::vector<Words>& commands, const Options& options) {
     std::string request;
     for (const Words& words : commands) {
@@ -233,13 +240,7 @@ class Client {
     }
     awaited_ = answers_of_batch_;
     sent_ = Clock::now();
-    for (std::string_view left = batch_; !left.empty();) {
-      const ssize_t wrote = ssl_ == nullptr
-                                ? write(fd_, left.data(), left.size())
-                                : SSL_write(ssl_, left.data(), static_cast<int>(left.size()));
-      if (wrote <= 0) fail("the connection was closed");
-      left.remove_prefix(static_cast<size_t>(wrote));
-    }
+    write_all(batch_);
   }
 
   // True when the batch is answered.
@@ -261,6 +262,16 @@ class Client {
   }
 
  private:
+  void write_all(std::string_view left) {
+    while (!left.empty()) {
+      const ssize_t wrote = ssl_ == nullptr
+                                ? write(fd_, left.data(), left.size())
+                                : SSL_write(ssl_, left.data(), static_cast<int>(left.size()));
+      if (wrote <= 0) fail("the connection was closed");
+      left.remove_prefix(static_cast<size_t>(wrote));
+    }
+  }
+
   int fd_;
   SSL* ssl_ = nullptr;  // plain text
   std::string batch_;
@@ -284,6 +295,7 @@ Outcome run(const Options& options) {
   clients.reserve(static_cast<size_t>(options.clients));
   for (int i = 0; i < options.clients; ++i) {
     Client& client = clients.emplace_back(options.port, tls);
+    if (!options.user.empty()) client.log_in(options);
     client.make_batch(commands_of(options, i), options);
     epoll_event event{};
     event.events = EPOLLIN;
@@ -329,13 +341,17 @@ Options parse(int argc, char** argv) {
   const option names[] = {{"wait", required_argument, nullptr, 'w'},
                           {"waitaof", required_argument, nullptr, 'f'},
                           {"zipf", required_argument, nullptr, 'z'},
+                          {"user", required_argument, nullptr, 'u'},
+                          {"pass", required_argument, nullptr, 'a'},
                           {"tls", no_argument, nullptr, 's'},
                           {}};
   for (int flag; (flag = getopt_long(argc, argv, "t:p:c:P:n:r:d:", names, nullptr)) != -1;) {
     if (flag == '?') std::exit(1);  // getopt said why
     if (flag == 's') options.tls = true;
     if (flag == 't') options.test = optarg;
-    if (flag == 's' || flag == 't') continue;
+    if (flag == 'u') options.user = optarg;
+    if (flag == 'a') options.password = optarg;
+    if (std::strchr("stua", flag) != nullptr) continue;
     char* end = nullptr;
     const unsigned long value = std::strtoul(optarg, &end, 10);
     if (*end != '\0' || value == 0) fail(std::string("not a positive number: ") + optarg);

@@ -40,7 +40,8 @@ def compare_servers(args):
     for name in args.names:
         with contextlib.ExitStack() as stack:
             each = [stack.enter_context(Application(name, port, 0, 0)) for port in args.port]
-            turns = list(compare(each, args.turns, args.seconds))
+            turns = ([[rate(one, args.jobs) for one in each]] if args.jobs
+                     else list(compare(each, args.turns, args.seconds)))
         print(name, *(f"{statistics.median(rates):.0f}" for rates in zip(*turns)))
 
 
@@ -50,6 +51,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=0.5, help="of one run")
     parser.add_argument("--database", type=int, help="of all; by default each has its own")
     parser.add_argument("--port", type=int, action="append", help="of a server that is running")
+    parser.add_argument("--jobs", type=int, help="with --port: only one run, of so many jobs")
     parser.add_argument("names", nargs="*", default=APPLICATIONS, help=", ".join(APPLICATIONS))
     args = parser.parse_args()
     need_packages()
