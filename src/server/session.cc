@@ -213,8 +213,10 @@ void Session::take_tag(std::span<const std::string_view> args) {
       read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
   if (!numbers || !tag.given() || tag.first > tag.number || tag.gateway == WriteTag::kFollower) {
     tag = {};
-    close_now("a tag that is none");
+    return close_now("a tag that is none");
   }
+  tag.is_lone = tag.first == 0 && of_gateway() && gateway->has_features;
+  if (tag.is_lone) tag.first = tag.number;
 }
 
 void Session::protocol_error() {

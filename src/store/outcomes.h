@@ -57,6 +57,9 @@ struct WriteTag {
   uint64_t number = 0;   // grows from 1; 0: no tag
   uint64_t first = 0;    // of those whose answers the client may still wait for; at most `number`
   uint64_t user = kNoUser;  // AclUser::id() of the connection's user
+  // This is the write's only copy, and its client sends nothing more until it is answered. So if
+  // it changes nothing, a later copy may as well run in its place. The flag is not stored.
+  bool is_lone = false;
 
   bool given() const { return number != 0; }
   // The series, or the client if it has none.

@@ -196,6 +196,18 @@ def test_a_read_does_not_wait_for_the_write_of_another_client():
             check(not has_reply(writer), "a write without a majority")
 
 
+def test_idle_workers_and_scripts_that_read_write_nothing(cluster):
+    key, value = cluster.tags[0] + "page", b"x" * 20_000
+    with clients(cluster, 1) as (c,), cluster.client(cluster.primary(1)) as node:
+        c("SET", key, value)
+        c("BRPOP", key + "queue", 0.01)  # Its connection opens, and learns what the node can do.
+        before = info(node)["last_seq"]
+        for _ in range(5):
+            check_equal(c("BRPOP", key + "queue", 0.01), None)
+            check_equal(c("EVAL", "return redis.call('get', KEYS[1])", 1, key), value)
+        check_equal(info(node)["last_seq"], before, "entries in the log")
+
+
 def test_an_option_keeps_the_order_of_a_whole_pipeline(cluster):
     job, queue, _ = (tag + "ordered" for tag in cluster.tags)
     with clients(cluster, 2) as (producer, worker), setting(worker, "gateway.ordered"):

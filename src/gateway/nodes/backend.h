@@ -183,6 +183,7 @@ class Backend final : public ConnHandler, private ReplySink {
   std::vector<uint64_t> throttled;                     // the clients that wait for relief
   // The node has said on this connection that it knows GATEWAY FOR, LISTEN and the like.
   bool has_features() const { return has_features_; }
+  bool knows_lone_writes() const { return has_features_ && knows_meet_ && connected(); }
   // The node turns away what would wait on this connection.
   bool turns_away() const { return has_features_ && options_.shared; }
   bool connected() const { return state_ == State::kReady; }

@@ -143,19 +143,21 @@ void Delivery::number_at(SlotId home, NodeCall& call) {
 }
 
 // What goes to the node in front of it; empty without a number. Until the next one is asked for.
-std::string_view Delivery::tag_of(const NodeCall& call) {
+std::string_view Delivery::tag_of(const NodeCall& call, const Backend& backend) {
   if (call.number == 0) return {};
   // What the client has been answered, or will be before anything that is on its way, is not asked
   // for again.
-  const uint64_t first = replies_.first()->next_number;
+  const uint64_t first = std::min(replies_.first()->next_number, call.number);
+  // Nothing is sent behind a call that blocks, nor behind an unnamed one on a shared connection.
+  const bool is_lone = first == call.number && !call.lost() && backend.knows_lone_writes() &&
+                       (call.blocks() || (!is_named_ && backend.turns_away()));
   if (tag_.empty()) {
     tag_ = encode_command({"TAG", nodes_.tag_name, session_name()});
     tag_[1] = '5';  // the last two words are each write's own
     tag_.append(2 * kNumberWordBytes, ' ');
   }
   char* const words = tag_.data() + tag_.size() - 2 * kNumberWordBytes;
-  return {tag_.data(),
-          put_number_word(put_number_word(words, call.number), std::min(first, call.number))};
+  return {tag_.data(), put_number_word(put_number_word(words, call.number), is_lone ? 0 : first)};
 }
 
 inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
@@ -229,7 +231,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
                  encode_command({"BEFORE", nodes_.tag_name, session_name(),
                                  std::to_string(call.before), std::to_string(first)}));
   } else {
-    backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call));
+    backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call, backend));
   }
   if (!is_named_ && backend.turns_away()) sent_unnamed_ = true;
   last_sent_ = &backend;

@@ -134,7 +134,7 @@ class Delivery final : public ReplySink {
   bool try_send(NodeCall& call, std::string_view bytes);
   void fence(Backend& backend, GatewayNode& node);
   std::string session_name() const { return std::to_string(series_.session_of(client_.id())); }
-  std::string_view tag_of(const NodeCall& call);
+  std::string_view tag_of(const NodeCall& call, const Backend& backend);
   void settle(NodeCall& call);
   void land();
   void wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why);

@@ -2,6 +2,8 @@
 //
 // Whatever a numbered write does is remembered, nothing and errors included: was it carried out a
 // second time because it had changed nothing, it could come after later ones of the same client.
+// A lone write cannot, so it is not remembered where that would cost much: if it has waited in
+// vain, or has only read something large.
 //
 // Any user may send TAG, because a gateway logs in as its clients do. So a number proves nothing,
 // and counts only for the user that has sent it. This file has that rule and its exceptions.
@@ -174,10 +176,20 @@ void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
   }
 }
 
+bool GatewayLink::is_worth_remembering(CommandContext& context, const WriteTag& number,
+                                       uint64_t reply_start) const {
+  if (!number.is_lone) return true;
+  const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
+  return session_.output.position() - reply_start <= Remembered::kMaxReplyBytes ||
+         (nests && session_.request.nesting.changed) || !context.has_shard() ||
+         context.shard().has_emitted();
+}
+
 // A wait came to nothing: that too is said once. Within the entry that another command has begun,
 // if it was that which ended the wait, or as one of its own.
 void GatewayLink::remember_timeout(uint64_t reply_start) {
   const KeyWait& wait = *session_.key_wait();
+  if (wait.tag.is_lone) return;
   const bool own = !wait.shard.has_emitted();
   if (own) wait.shard.begin_command(server_.clock().wall_ms());
   std::string value;  // The command that has ended the wait may be using the executor's.

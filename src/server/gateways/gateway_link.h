@@ -29,6 +29,9 @@ class GatewayLink {
 
   // False: the numbered command has run already or waits on another connection, and is dealt with.
   bool is_first_run(CommandContext& context, const Route& route, const WriteTag& number);
+  // For a command that has run at one shard.
+  bool is_worth_remembering(CommandContext& context, const WriteTag& number,
+                            uint64_t reply_start) const;
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                         uint64_t reply_start);
   void remember_timeout(uint64_t reply_start);

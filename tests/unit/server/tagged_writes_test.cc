@@ -233,6 +233,31 @@ TEST_CASE("tag: that a wait came to nothing is said once too") {
   CHECK(f.run({"LLEN", "queue"}) == ":1\r\n");
 }
 
+TEST_CASE("tag: a lone write is not logged if it waits in vain, or only reads much") {
+  CommandFixture f;
+  TestClient& gateway = f.connect();
+  REQUIRE(gateway.run({"GATEWAY", "FEATURES"}) == ":1\r\n");
+  f.run({"SET", "k", std::string(20'000, 'x')});
+  int number = 0;
+  const auto is_logged = [&](int first, const std::vector<std::string>& args) {
+    const Seq before = f.shard().last_seq();
+    gateway.send({"TAG", "77", "1", std::to_string(++number), std::to_string(first)});
+    gateway.send(args);
+    CHECK(!gateway.received(200).empty());
+    return f.shard().last_seq() > before;
+  };
+  const std::string read = "return redis.call('get', 'k')";
+  const std::vector<std::string> pop = {"BRPOP", "queue", "0.1"}, script = {"EVAL", read, "1", "k"};
+  CHECK(is_logged(1, pop));
+  CHECK(is_logged(1, script));
+  CHECK(!is_logged(0, pop));
+  CHECK(!is_logged(0, script));
+  CHECK(is_logged(0, {"SETNX", "k", "small reply"}));
+  CHECK(is_logged(0, {"EVAL", "redis.call('publish', 'news', 1) " + read, "1", "k"}));
+  CHECK(is_logged(0, {"GETDEL", "k"}));
+  CHECK(numbered(gateway, 1, number, number, {"GETDEL", "k"}).starts_with("$20000\r\n"));
+}
+
 TEST_CASE("tag: a wait that a transaction ends leaves the transaction whole") {
   CommandFixture f;
   TestClient &one = f.connect(), &late = f.connect();
