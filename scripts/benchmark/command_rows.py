@@ -33,7 +33,7 @@ ROWS = {
         "GETRANGE str1k:# 100 199, SUBSTR str:# 0 9, SETRANGE str1k:# 100 @, "
         "SET t$ @; APPEND t$ @; APPEND t$ @, INCR num:#, DECR num:#, INCRBY num:# 5, "
         "DECRBY num:# 5, INCRBYFLOAT real:# 0.5, INCREX num:#, LCS text1 text2, DIGEST str1k:#, "
-        "SET t$ v; DELEX t$ IFEQ v, SET t$ v; DELIFEQ t$ v",
+        "SET t$ v; DELEX t$ IFEQ v, SET t$ v; DELIFEQ t$ v, GET str10k, SET str10k @10240",
     "keys":
         "EXISTS str:#, TYPE str:#, TOUCH str:#, TTL ttl:#, PTTL ttl:#, EXPIRETIME ttl:#, "
         f"PEXPIRETIME ttl:#, EXPIRE ttl:# 9999, PEXPIRE ttl:# 9999000, EXPIREAT ttl:# {FAR}, "
@@ -50,7 +50,8 @@ ROWS = {
         "GETBIT bits 99999, SETBIT bits 99999 1; SETBIT bits 99999 0, BITCOUNT str1k:#, "
         "BITCOUNT bits, BITPOS str1k:# 1, BITPOS zeros 1, BITOP AND t$ str1k:# str1k:#, "
         "BITOP XOR t$ bits zeros, BITFIELD bits INCRBY u8 99999 1, BITFIELD bits GET+u8+9%99*10, "
-        "BITFIELD bits INCRBY+u16+9%99+1*10, BITFIELD_RO bits GET i32 99999",
+        "BITFIELD bits INCRBY+u16+9%99+1*10, BITFIELD_RO bits GET i32 99999, "
+        "BITFIELD bits8m INCRBY u8 60000000 1",
     "HyperLogLog":
         "PFADD dense e#, PFADD dense e#*20, PFADD sparse:# e1, DEL t$; PFADD t$ e#*20, "
         "PFCOUNT dense, PFCOUNT sparse:#, PFCOUNT dense dense2, DEL t$; PFADD t$ e#; PFCOUNT t$, "
@@ -84,7 +85,8 @@ ROWS = {
         "LINDEX biglist 5000, LSET list100 50 v50, LSET biglist 5000 @, LRANGE list:# 0 -1, "
         "LRANGE list100 0 -1, LRANGE numbers1k 0 -1, LRANGE biglist 0 299, LPOS list100 v70, "
         "LPOS list1k v900, LPOS numbers1k 900, LINSERT list100 BEFORE v70 x; LREM list100 1 x, "
-        "LINSERT list1k BEFORE v900 x; LREM list1k 1 x",
+        "LINSERT list1k BEFORE v900 x; LREM list1k 1 x, "
+        "DEL t$; RPUSH t$ v%*100; LSET t$ 50 @10000",
     "sets":
         "SADD set:# v5, SADD ints:# 5, SADD bigset m#, SADD bigset x$; SREM bigset x$, "
         "SADD set100 x$; SREM set100 x$, SADD ints100 -1; SREM ints100 -1, DEL t$; SADD t$ v%*10, "
@@ -119,7 +121,7 @@ ROWS = {
         "ZUNION 2 zset300 zset1k WITHSCORES, ZUNIONSTORE t$ 2 zset100 zset:#, "
         "ZUNIONSTORE t$ 2 zset300 zset100, ZINTER 2 zset100 zset300, "
         "ZINTERSTORE t$ 2 zset300 zset1k, ZINTERCARD 2 zset300 zset1k, ZDIFF 2 zset100 zset:#, "
-        "ZDIFFSTORE t$ 2 zset1k zset300",
+        "ZDIFFSTORE t$ 2 zset1k zset300, ZUNIONSTORE t$ 2 ids1 ids2",
     "places":
         "GEOADD places 10.5 50.5 m#, GEOPOS map m#, GEOPOS map m#*10, GEOHASH map m#, "
         "GEODIST map m# m#, GEOSEARCH map FROMLONLAT 10.5 50.5 BYRADIUS 5 km, "
@@ -211,6 +213,8 @@ def data() -> Iterator[list[str | bytes]]:
                f"m{number}"]
         yield ["XADD", "bigstream", str(int(number) + 1), "f", value]
     yield ["SET", "str64k", value * 1024]
+    yield ["SET", "str10k", value * 160]
+    yield ["SETRANGE", "bits8m", str(8 << 20), "x"]
     yield ["SET", "bits", chance.randbytes(1 << 20)]
     yield ["SETBIT", "zeros", str((8 << 20) - 1), "1"]
     yield ["MSET", "text1", chance.randbytes(50).hex(), "text2", chance.randbytes(50).hex()]
@@ -229,6 +233,9 @@ def data() -> Iterator[list[str | bytes]]:
         yield ["ZADD", f"zset{name}", *spread("{}.25", "v{}", count=count)]
     yield ["SADD", "other1k", *spread("v{}", count=1000, first=500)]
     yield ["ZADD", "lex100", *spread("0", "v{}", count=100)]
+    for name in "ids1", "ids2":
+        for _ in range(150):
+            yield ["ZADD", name, str(chance.random()), chance.randbytes(18).hex()]
     yield ["XGROUP", "CREATE", "log", "g", "0", "MKSTREAM"]
     yield ["XGROUP", "CREATE", "bigstream", "g", "0"]
     yield ["XGROUP", "CREATE", "bigstream", "h", "0"]

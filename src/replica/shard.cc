@@ -29,18 +29,24 @@ LogSummary up_to(LogSummary log, const LogPosition& last) {
 
 // Room for the value, and for the log's copy of it, which may grow by as much again. What others
 // have already needs none, unless it is one of several in its block: then the keyspace copies it.
-void probe_memory(const Effect& effect) {
-  if (effect.offset == 0 && effect.value.size() >= LargeBlock::kLeast) {
+void probe_memory(const Effect& effect, uint64_t string_bytes) {
+  if (effect.offset + string_bytes == 0 && effect.value.size() >= LargeBlock::kLeast) {
     const auto block = LargeBlock::of(effect.value);
     if (block != nullptr && effect.value.size() >= block->size() / 2) return;
   }
-  probe_room(effect.offset + 3 * effect.value.size());
+  probe_room(string_bytes + 3 * effect.value.size());
 }
 
-// A large string that others hold is copied before a part of it is changed.
-void probe_copy(const Object* object) {
-  if (object == nullptr || object->encoding() != Encoding::kLarge) return;
-  probe_room(2 * object->string_size());
+// Returns the memory that a string takes anew when a range is written into it. Most writes take
+// none, and a probe of the string's size would cost them a system call.
+uint64_t room_for_range(const Effect& effect, const Object* object) {
+  const uint64_t bytes = effect.value.size();
+  if (object == nullptr || object->cold() || object->is_collection()) return effect.offset;
+  if (object->encoding() != Encoding::kLarge) {
+    return effect.offset + bytes <= object->string_size() ? 0 : effect.offset;
+  }
+  if (object->large()->make_room_in_place(effect.offset, bytes)) return 0;
+  return std::max(effect.offset, 2 * object->string_size());
 }
 
 }  // namespace
@@ -101,8 +107,10 @@ size_t Shard::first_listener() const {
 
 void Shard::emit(const Effect& effect) {
   HF_ASSERT(!failed() && serves_);  // S4: commands that write are refused before they run
-  if (effect.value.size() + effect.offset >= kProbed) probe_memory(effect);
-  if (effect.type == EffectType::kWriteRange) probe_copy(keyspace_.find(effect.db, effect.key));
+  const uint64_t string_bytes = effect.type == EffectType::kWriteRange
+                                    ? room_for_range(effect, keyspace_.find(effect.db, effect.key))
+                                    : 0;
+  if (effect.value.size() + string_bytes >= kProbed) probe_memory(effect, string_bytes);
   // What the effect changes is read before the entry says that it did (K4).
   if (needs_value(effect.type) && keyspace_.cold().may_exist()) {
     keyspace_.find_value(effect.db, effect.key);

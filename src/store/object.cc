@@ -276,15 +276,20 @@ bool Object::assign_string(std::string_view value) {
   return true;
 }
 
+bool LargeString::make_room_in_place(uint64_t offset, uint64_t bytes) const {
+  const uint64_t size = value.size(), end = std::max(size, offset + bytes);
+  if (offset < size && block.use_count() > 1) return false;
+  const bool last = value.data() + size == block->data() + block->size();
+  return end == size || (last && block->room(end - size) != nullptr);
+}
+
 // In its block, as far as nobody else would see it; else in a copy.
 void Object::write_large(uint64_t offset, std::string_view bytes) {
   LargeString* string = large();
   LargeBlock& block = *string->block;
   const uint64_t size = string->value.size(), end = std::max(size, offset + bytes.size());
-  const bool alone = string->block.use_count() == 1;
-  const bool last = string->value.data() + size == block.data() + block.size();
   char* at = const_cast<char*>(string->value.data());
-  if ((offset >= size || alone) && (end == size || (last && block.room(end - size) != nullptr))) {
+  if (string->make_room_in_place(offset, bytes.size())) {
     block.changes(static_cast<size_t>(at - block.data()) + std::min(offset, size));
     block.added(end - size);
     if (offset > size) std::memset(at + size, 0, offset - size);

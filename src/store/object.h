@@ -45,6 +45,10 @@ struct LargeString {
   std::string_view value;
   bool edited = false;                      // a part of it was changed since it was set or read
   std::unique_ptr<ChangeLog> changes = {};  // null: the next checkpoint writes all of it
+
+  // Returns false if writing so many bytes at `offset` needs a copy of the string, because others
+  // would see the change, or because its block has no room to grow. Throws std::bad_alloc.
+  bool make_room_in_place(uint64_t offset, uint64_t bytes) const;
 };
 
 // What Object::create_cold() is to know of a collection of so much memory, and so many elements.

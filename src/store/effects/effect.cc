@@ -411,7 +411,7 @@ void EntryWriter::add_bytes(std::string_view bytes) {
 // A busy turn is much like the one before, so its text need not be moved again and again to grow.
 void EntryWriter::make_room(size_t bytes) {
   const size_t needed = out_->size() + bytes;
-  if (needed <= std::max(out_->capacity(), kKeptRoom)) return;
+  if (needed <= out_->capacity()) return;
   const size_t expected = std::max(needed, std::min(taken_bytes_, 2 * LargeBlock::kLeast));
   out_->reserve(expected + expected / 16);
 }

@@ -364,6 +364,17 @@ Listpack::Pos Listpack::insert_integer(Pos at, int64_t value) {
   return at;
 }
 
+// An element's bytes do not depend on its place, so they need not be decoded.
+void Listpack::append_rest(const Listpack& other, Pos from, uint32_t count) {
+  HF_ASSERT(other.block_ != block_);
+  const std::string_view rest = other.bytes().substr(from);  // This includes the end mark.
+  const size_t new_total = end() + rest.size();
+  grow(new_total);
+  std::memcpy(block_ + end(), rest.data(), rest.size());
+  store_fixed(block_, static_cast<uint32_t>(new_total));
+  set_count(count);
+}
+
 Listpack::Pos Listpack::replace(Pos at, std::string_view text) {
   return put(at, next(at) - at, Encoded::of(text));
 }

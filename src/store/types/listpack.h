@@ -109,6 +109,8 @@ class Listpack {
   Pos insert_integer(Pos at, int64_t value);
   void append(std::string_view text) { insert(end(), text); }
   void append_integer(int64_t value) { insert_integer(end(), value); }
+  // Appends the elements of another block from `from` on. REQUIRES: they are `count`.
+  void append_rest(const Listpack& other, Pos from, uint32_t count);
   Pos replace(Pos at, std::string_view text);
   Pos replace_integer(Pos at, int64_t value);
   // Removes `count` elements (or as many as there are) from `at` on; gives the position of the one

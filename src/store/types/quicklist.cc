@@ -26,14 +26,6 @@ bool is_large(std::string_view element, const ChunkLimit& limit) {
   return element.size() > limit.bytes;
 }
 
-void append_element(Listpack* pack, const Listpack::Element& element) {
-  if (element.is_number) {
-    pack->append_integer(element.number);
-  } else {
-    pack->append(element.text);
-  }
-}
-
 }  // namespace
 
 uint64_t count_equal(const PartLabel& page, std::string_view bytes, std::string_view element,
@@ -301,9 +293,7 @@ Quicklist::Chunk* Quicklist::split(Chunk* chunk, uint32_t offset) {
   Listpack pack = edit(chunk);
   const Listpack::Pos from = pack.seek(offset);
   Listpack moved(Listpack::create(pack.end() - from + Listpack::kHeaderBytes + 1));
-  for (Listpack::Pos at = from; at != pack.end(); at = pack.next(at)) {
-    append_element(&moved, pack.get(at));
-  }
+  moved.append_rest(pack, from, chunk->count - offset);
   pack.erase(from, chunk->count - offset);
   edited(chunk, pack, offset);
   return add_chunk(chunk->next, moved.block());
@@ -318,10 +308,7 @@ void Quicklist::merge_small(Chunk* chunk, const ChunkLimit& limit) {
   const size_t total = chunk->bytes() + next->bytes();
   if (total > limit.bytes / 2 || uint64_t{chunk->count} + next->count > limit.count / 2) return;
   Listpack pack = edit(chunk);
-  const Listpack more = next->pack();
-  for (Listpack::Pos at = more.first(); at != more.end(); at = more.next(at)) {
-    append_element(&pack, more.get(at));
-  }
+  pack.append_rest(next->pack(), next->pack().first(), next->count);
   edited(chunk, pack, chunk->count + next->count);
   drop(next);
 }
@@ -371,10 +358,7 @@ Quicklist::Chunk* Quicklist::join(Chunk* first, Chunk* last) {
   Listpack all(Listpack::create(bytes));
   for (Chunk* chunk = first; chunk != behind; drop(std::exchange(chunk, chunk->next))) {
     HF_ASSERT(!chunk->plain() && !chunk->cold());
-    const Listpack pack = chunk->pack();
-    for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(at)) {
-      append_element(&all, pack.get(at));
-    }
+    all.append_rest(chunk->pack(), chunk->pack().first(), chunk->count);
   }
   return add_chunk(behind, all.block());
 }

@@ -537,8 +537,11 @@ void ZsetBuilder::encode(const CollectionLimits& limits, std::string* out) const
     return Listpack::destroy(pack->block());
   }
   encode_zset_head(items.size(), out);
+  // Members such as UUIDs and addresses hardly shrink, and trying would double the command's time.
+  constexpr size_t kWorthCompressing = 256;
   for (auto item = items.rbegin(); item != items.rend(); ++item) {
-    put_rdb_compressed(item->member, out);
+    const bool is_long = item->member.size() >= kWorthCompressing;
+    (is_long ? put_rdb_compressed : put_rdb_string)(item->member, out);
     put_fixed(*out, item->score);
   }
 }

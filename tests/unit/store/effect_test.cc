@@ -222,6 +222,24 @@ TEST_CASE("entry writer: what is large and fills its room is not copied") {
   CHECK(writer.written() == 0);
 }
 
+TEST_CASE("entry writer: a turn like the one before is not moved while it grows") {
+  const Keyspace keyspace(kSeed);
+  const std::string value(40'000, 'v');
+  std::string out;
+  EntryWriter writer(&out);
+  for (const bool repeats : {false, true}) {
+    const char* first = nullptr;
+    for (Seq seq = 1; seq <= 10; ++seq) {
+      writer.begin({.epoch = 1, .seq = seq, .log_clock_ms = 9});
+      writer.add(Effect::put_string(0, keyspace.key("k"), value, 0));
+      writer.end();
+      if (seq == 1) first = out.data();
+    }
+    const bool stayed = writer.take()->data() == first;
+    if (repeats) CHECK(stayed);
+  }
+}
+
 TEST_CASE("entry: golden bytes of libraries") {
   const std::string entry =
       encode({{EffectType::kPutLibrary, 0, "", 0, 0, library_image("l", "x=1")},

@@ -158,6 +158,19 @@ TEST_CASE("listpack: more elements than the header can count") {
   CHECK(owned.pack.count() == 65'501);
 }
 
+TEST_CASE("listpack: appending the rest of another gives the bytes of appending each element") {
+  const std::vector<std::string> texts = {"a", "7", "-70000", std::string(5000, 'x'), ""};
+  Owned other;
+  for (const std::string& text : texts) other.pack.append(text);
+  for (uint32_t from = 0; from <= texts.size(); ++from) {
+    Owned at_once, each;
+    for (Owned* owned : {&at_once, &each}) owned->pack.append("first");
+    at_once.pack.append_rest(other.pack, other.pack.seek(from), other.pack.count() - from);
+    for (size_t i = from; i < texts.size(); ++i) each.pack.append(texts[i]);
+    CHECK((at_once.pack.bytes() == each.pack.bytes()));
+  }
+}
+
 TEST_CASE("listpack: find skips") {
   Owned owned;
   for (const char* text : {"f", "v", "v", "f", "7", "7"}) owned.pack.append(text);

@@ -229,6 +229,21 @@ TEST_CASE("object: a string that grows large goes on as one") {
   Object::destroy(object);
 }
 
+TEST_CASE("object: a large value is copied only if others would see a write, or it has no room") {
+  constexpr uint64_t kSize = LargeBlock::kLeast;
+  Object* object = Object::create_string("key", std::string(kSize, 'a'), 0);
+  const LargeString& string = *object->large();
+  CHECK(string.make_room_in_place(5, 1));
+  CHECK(string.make_room_in_place(kSize - 1, 2));
+  CHECK_FALSE(string.make_room_in_place(100 * kSize, 1));
+  const std::shared_ptr<LargeBlock> reader = string.block;
+  CHECK_FALSE(string.make_room_in_place(kSize - 1, 1));
+  CHECK(string.make_room_in_place(kSize, 1));
+  reader->added(1);  // Another string has grown behind this one.
+  CHECK_FALSE(string.make_room_in_place(kSize, 1));
+  Object::destroy(object);
+}
+
 TEST_CASE("object: a value may be assigned from itself") {
   Object* object = Object::create_string("k", "abcdef", 0);
   IntScratch scratch;

@@ -170,6 +170,24 @@ TEST_CASE("zset: when it becomes large") {
   CHECK(contents(wide.value) == wide.order());
 }
 
+TEST_CASE("zset: a builder compresses only long members, and all read back") {
+  const std::vector<std::string> members = {"7", std::string(100, 's'), std::string(5000, 'l')};
+  ZsetBuilder builder(7);
+  for (const std::string& member : members) builder.set(member, 1.5);
+  std::string bytes;
+  builder.encode({}, &bytes);
+  CHECK(bytes.find(members[1]) != std::string::npos);
+  CHECK(bytes.size() < 1000);
+  ObjectType type;
+  Collection value;
+  REQUIRE(decode_collection(bytes, {}, &type, &value));
+  for (const std::string& member : members) {
+    double score = 0;
+    CHECK((Zset(value).score(member, &score) && score == 1.5));
+  }
+  destroy_collection(type, value);
+}
+
 TEST_CASE("zset: ranges of members") {
   for (const uint64_t max_entries : {0, 128}) {
     Model model(max_entries);
