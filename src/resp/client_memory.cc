@@ -120,11 +120,14 @@ void ClientMemory::close_silent(const std::vector<Client*>& large) {
 // REQUIRES: publishers have waited since the last look.
 void ClientMemory::close_slowest(const std::vector<Client*>& large) {
   constexpr int64_t kMaxSlowedMs = 2000;
+  constexpr uint64_t kFarBehindBytes = 8 << 20;  // Redis closes no subscriber that has less.
   slowed_ms_ += kRestMs;
   const auto slowest = std::ranges::find_if(large, [](const Client* client) {
-    return is_flooded_subscriber(client) && !client->carries_others();
+    return is_flooded_subscriber(client) && !client->carries_others() &&
+           client->counted_memory() >= kFarBehindBytes;
   });
   if (slowed_ms_ <= kMaxSlowedMs || slowest == large.end()) return;
+  slowed_ms_ = 0;
   (*slowest)->evict("it reads its messages too slowly, and has held up their publishers");
 }
 

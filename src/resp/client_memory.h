@@ -12,7 +12,7 @@
 // A client is *flooded* if most of its backlog is messages that it did not ask for one by one. To
 // stop its requests does not help. So when such clients have twice the share, publishers are
 // slowed, and the more they have, the sooner one counts as having stopped. That gets a subscriber
-// over a burst. One that does not catch up is closed, or it would set the pace for all others.
+// over a burst. One that stays far behind is closed, or it would set the pace for all others.
 //
 // No client is closed and no publisher is slowed while the whole process is below memory.limit.
 // A client whose class has an output limit of the operator's choice is held to that limit instead,

@@ -1,5 +1,6 @@
 """A subscriber at a gateway gets every message, in order, or its connection is closed."""
 import contextlib
+import select
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -258,6 +259,27 @@ def test_a_subscriber_that_stays_slow_is_closed_and_does_not_set_the_pace():
         finally:
             done.set()
         check("too slowly" in server.log(), server.log())
+
+
+def test_a_burst_closes_none_of_many_subscribers_that_keep_one_pace():
+    done = threading.Event()
+
+    def read_steadily(subscribers):
+        while not done.wait(0.05):
+            for ready in select.select(subscribers, [], [], 0)[0]:
+                ready.recv(50_000)
+
+    with Server("memory.limit=16mb") as server, server.client() as c, \
+            contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        subscribers = [stack.enter_context(server.client()) for _ in range(40)]
+        for subscriber in subscribers:
+            subscriber("SUBSCRIBE", "news")
+        pool.submit(read_steadily, [subscriber.socket for subscriber in subscribers])
+        try:
+            for _ in range(900):
+                check_equal(c.pipeline([("PUBLISH", "news", "x" * 500)] * 20)[-1], 40)
+        finally:
+            done.set()
 
 
 def test_pipelined_messages_keep_their_order_when_their_node_stops_serving():
