@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/text/quoted.h"
+#include "gateway/commands/families.h"
 #include "store/glob.h"
 
 namespace holdfast {
@@ -144,15 +145,9 @@ Sentinel::Hooks Gateway::sentinel_hooks() {
            (session.subscribed() &&
             session.subscriptions->of(SubscriptionKind::kChannel).contains(kSwitchChannel));
   };
-  // StackExchange.Redis hears one Sentinel, which may be on the silent machine. It asks the others
-  // only when a connection to a live server breaks, as those to Redis's replicas do in a failover.
   const auto announce = [this](const SentinelEvent& event) {
-    const bool is_failover = event.channel == kSwitchChannel && sentinel_.has_lost_master();
     for (GatewaySession& session : sessions()) {
-      if (is_failover && session.port == GatewayPort::kRead && !session.subscribed() &&
-          session.library_name.starts_with("SE.Redis")) {
-        session.close_after_reply();
-      }
+      if (has_outdated_role(session)) session.close_when_answered();
       if (session.port == GatewayPort::kSentinel || event.channel == kSwitchChannel) {
         tell_subscriber(session, event);
       }

@@ -146,6 +146,8 @@ void Sentinel::watch_peers() {
   }
 }
 
+bool Sentinel::is_named() const { return is_at(named_, self_.address); }
+
 bool Sentinel::is_disconnected(const std::string& run_id) const {
   const auto found = watched_.find(run_id);
   return found != watched_.end() && found->second.was_connected && !found->second.link->connected();
@@ -345,8 +347,6 @@ void Sentinel::choose(const std::vector<const Peer*>& among) {
   const Address before = std::exchange(named_, *best).address;
   if (!settled_) return;
   if (!is_at(named_, before)) {
-    has_lost_master_ =
-        std::ranges::none_of(among, [&](auto* peer) { return is_at(*peer, before); });
     log_info("clients that ask a Sentinel are sent to another gateway",
              {{"from", before.to_string()}, {"to", named_.address.to_string()}});
   }

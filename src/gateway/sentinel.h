@@ -72,8 +72,8 @@ class Sentinel {
   bool is_settled() const { return settled_; }
   bool is_healthy() const { return is_healthy_ && !is_leaving_; }
   const Peer& named() const { return named_; }
-  // The gateway that was named before that one went silent, and did not say that it would stop.
-  bool has_lost_master() const { return has_lost_master_; }
+  // This gateway is the named one, or shares its address.
+  bool is_named() const;
   // REQUIRES: is_settled().
   const SentinelView& view() const { return view_; }
   // The data ports of the others that are not gone.
@@ -129,7 +129,7 @@ class Sentinel {
   int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
   int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
   bool settled_ = false;
-  bool is_healthy_ = false, was_named_ = false, is_leaving_ = false, has_lost_master_ = false;
+  bool is_healthy_ = false, was_named_ = false, is_leaving_ = false;
   int64_t beat_ns_ = 0;  // of the last
 
   struct Asked {

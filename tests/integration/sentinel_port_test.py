@@ -75,12 +75,10 @@ def test_a_failure_is_told_and_the_dead_stay_listed(how):
     with Group(sentinels=True) as group:
         lost = settled(group)
         one, other = group.ports.keys() - {lost}
-        with Client(group.sentinels[one]) as listener, Client(group.read_ports[one]) as reader:
+        with Client(group.sentinels[one]) as listener:
             listener("PSUBSCRIBE", "*")
-            reader("CLIENT", "SETINFO", "LIB-NAME", "SE.Redis")
             group.servers[lost].process.send_signal(how)
             lines = events_until(listener, "+switch-master")
-            check(reader.at_end(), "StackExchange.Redis gets no reason to ask again")
         group.kill(lost)
         master = f"master mymaster 127.0.0.1 {group.gateways[lost]}"
         check(f"+sdown {master}" in lines and f"+odown {master} #quorum 1/1" in lines, lines)
@@ -98,6 +96,32 @@ def test_a_failure_is_told_and_the_dead_stay_listed(how):
         check_equal(list(listed(group.sentinels[other], "SENTINELS")), [group.sentinels[one]])
         group.start(lost)
         settled(group)
+
+
+def test_stackexchange_finds_a_replica_promoted_at_each_switch():
+    def connect(port):
+        """Makes the library's handshake, in which a read port refuses SENTINEL."""
+        c = Client(port)
+        c.pipeline([("CONFIG", "GET", "databases"), ("SENTINEL", "MASTERS"),
+                    ("INFO", "replication")])
+        return c
+
+    def is_master(node):
+        with connect(group.sentinels[node]) as sentinel, connect(group.read_ports[node]) as c:
+            named = int(sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[1])
+            return named == c.port and c("ROLE")[0] == b"master" and c("SET", "k", 1) == "OK"
+
+    with Group(sentinels=True) as group:
+        old = settled(group)
+        check_equal([node for node in group.ports if is_master(node)], [old])
+        with Client(group.read_ports[old]) as other:
+            check(other.error("SET", "k", 2).startswith("READONLY"), "another library's write")
+        new = old % 3 + 1
+        with connect(group.read_ports[old]) as one, connect(group.read_ports[new]) as another:
+            hand_over(group, new)
+            check(one.at_end() and another.at_end(), "the library gets no reason to look again")
+        group.kill(settled(group))
+        wait_for("a read port to be promoted", lambda: is_master(group.primary()))
 
 
 def test_a_process_that_has_ended_is_disconnected_before_it_is_down():

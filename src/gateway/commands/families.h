@@ -65,10 +65,6 @@ CommandPlan no_cluster_plan();
 // Adds a handler to the plan of a pop, or of a read of streams.
 void plan_pop(const Command& command, CommandPlan& plan);
 
-// Whether the request is a SENTINEL by which a client that wants data tests the kind of server.
-// REQUIRES: the session's last command is still the one before the request.
-bool probes_for_sentinel(GatewaySession& session, const ClientRequest& request);
-
 // Whether a Sentinel has the command, or the subcommand that the arguments name.
 bool is_of_sentinels(const Command& command, CommandArgs args);
 // The master and its replicas are known once this has ended.
@@ -84,5 +80,20 @@ Async<> send_gathered(GatewaySession& session, ClientRequest& request);
 bool note_script(GatewaySession& session, ClientRequest& request);
 // Asks the nodes and the other gateways for a script that is not known here, and notes it.
 Async<> find_script(GatewaySession& session, ClientRequest& request, std::string_view sha);
+
+// --- for StackExchange.Redis ---
+
+// Whether the request is a SENTINEL by which a client that wants data tests the kind of server.
+// REQUIRES: the session's last command is still the one before the request.
+bool probes_for_sentinel(GatewaySession& session, const ClientRequest& request);
+
+// This sees each request at the read port and the Sentinel port, even one that is refused.
+void note_question(GatewaySession& session, const Command& command, CommandArgs args);
+// The client is about to learn its server's role from INFO replication. This may promote its port.
+void note_role_asked(GatewaySession& session);
+// A Sentinel is to give this client the named gateway's read port as the master.
+bool is_sent_to_read_port(const GatewaySession& session);
+// The client has to connect again, because only then does it ask for the role.
+bool has_outdated_role(const GatewaySession& session);
 
 }  // namespace holdfast

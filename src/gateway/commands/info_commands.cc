@@ -13,7 +13,10 @@ namespace {
 Async<> gateway_info(GatewaySession& session, ClientRequest& request) {
   const std::vector<std::string> sections(request.args.begin() + 1, request.args.end());
   const MetricSheet asked(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
-  if (session.port != GatewayPort::kData) co_await settle_sentinel(session);
+  if (session.port != GatewayPort::kData) {
+    co_await settle_sentinel(session);
+    if (sections.size() == 1 && sections[0] == "replication") note_role_asked(session);
+  }
   const auto wants = [&](std::initializer_list<std::string_view> titles) {
     return session.port != GatewayPort::kSentinel &&
            std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });

@@ -78,7 +78,7 @@ void reply_address(GatewaySession& session, ReplyWriter& reply) {
   const Address address = shown_address(session, named.address);
   reply.array(2);
   reply.bulk(address.host);
-  reply.bulk(std::to_string(address.port));
+  reply.bulk(std::to_string(is_sent_to_read_port(session) ? named.read_port : address.port));
 }
 
 void reply_sentinels(GatewaySession& session, ReplyWriter& reply) {
@@ -148,12 +148,6 @@ constexpr PlanRow kSentinelPlans[] = {
     {"sentinel|myid", for_discovery(runs_here(sentinel<reply_id>))},
 };
 
-bool may_run_info(GatewaySession& session) {
-  constexpr std::string_view kWords[] = {"info"};
-  const Command& info = *session.gateway.commands().find(kWords[0]);
-  return session.front.access().check(session, info, kWords).allowed();
-}
-
 }  // namespace
 
 Address shown_address(const GatewaySession& session, const Address& address) {
@@ -177,32 +171,6 @@ bool is_of_sentinels(const Command& command, CommandArgs args) {
     return each != nullptr && std::ranges::count(kNames, each->full_name) > 0;
   };
   return has(&command) || has(command.called(args));
-}
-
-// StackExchange.Redis sends SENTINEL MASTERS to every server, right after CONFIG GET. Unless that
-// fails, or INFO corrects it, the library takes the server for a Sentinel and writes nothing there.
-// When it really looks for a Sentinel, it sends no CONFIG, CLIENT or GET.
-//
-// An application can switch those commands off. Without CONFIG, only the handshake shows what the
-// library wants, so the session remembers it for the probes that follow. It does the same for a
-// user without INFO, because the application's commands can come between those of a later probe.
-bool probes_for_sentinel(GatewaySession& session, const ClientRequest& request) {
-  constexpr size_t kHandshakeBytes = 512;
-  if (request.command->full_name != "sentinel|masters") return false;
-  const auto follows = [&session](std::string_view name) {
-    return session.last_command != nullptr && session.last_command->full_name == name;
-  };
-  const bool is_stackexchange = session.library_name.starts_with("SE.Redis");
-  if (follows("config|get")) {
-    if (is_stackexchange && !may_run_info(session)) session.probes_without_config = true;
-    return true;
-  }
-  const std::string_view rest = session.input_behind().substr(0, kHandshakeBytes);
-  if ((follows("client|id") && is_stackexchange) ||
-      rest.find("__Booksleeve_TieBreak") != std::string_view::npos) {
-    session.probes_without_config = true;
-  }
-  return session.probes_without_config;
 }
 
 std::span<const PlanRow> sentinel_plans() { return kSentinelPlans; }

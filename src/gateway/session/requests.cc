@@ -56,6 +56,7 @@ GatewaySession::Verdict GatewaySession::hold() {
 const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* words,
                                            ClientRequest& request) {
   if (command == nullptr) return nullptr;
+  note_question(*this, *command, request.args);
   if (port == GatewayPort::kSentinel) {
     return !request.traced && is_of_sentinels(*command, request.args) ? command : nullptr;
   }

@@ -38,6 +38,12 @@ class WholeCopy;
 // Where a client has come in: gateway.port or resp.port, gateway.read_port, or sentinel.port.
 enum class GatewayPort : uint8_t { kData, kRead, kSentinel };
 
+// StackExchange.Redis gives no name to a Sentinel, so it is known by its handshake.
+struct StackExchangeSigns {
+  bool asked_for_masters = false, is_known = false, is_promoted = false;
+  bool probes_without_config = false;  // see probes_for_sentinel()
+};
+
 // How a question goes to a node. NodeCall explains the fields that it has too.
 struct Question {
   std::optional<SlotId> slot = {};  // of the node that is asked; by default it is the hub
@@ -58,7 +64,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
 
   Gateway& gateway;
   Nodes& nodes;
-  const GatewayPort port;
+  GatewayPort port;  // kRead can become kData: see stackexchange.cc.
   OwnLinks links{*this, nodes, *this};
   ReplyQueue replies{*this, nodes};
   Delivery delivery{*this, nodes, replies, links, *this};
@@ -108,9 +114,9 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // The user "default" has to pass the nodes' check too, and its commands go with its own password
   // instead of the gateway's login.
   bool default_is_named = false;
-  uint64_t redirects_to = 0;              // a client of another gateway that is known to exist
-  bool hears_other_gateways = false;      // It may be sent invalidations from there.
-  bool probes_without_config = false;     // see probes_for_sentinel()
+  uint64_t redirects_to = 0;          // a client of another gateway that is known to exist
+  bool hears_other_gateways = false;  // It may be sent invalidations from there.
+  StackExchangeSigns stackexchange;
   std::set<uint64_t> named_scripts;       // the serials of all that it has named
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
 
