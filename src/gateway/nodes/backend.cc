@@ -60,7 +60,15 @@ Backend::~Backend() {
   }
 }
 
+// Commands are queued before the greeting is answered. They must name their clients, or the node
+// would let them hold up all others. So a shared connection goes by what its siblings were told.
 void Backend::connect() {
+  const auto vouches = [this](const Backend* other) {
+    return other->connected() && other->has_features_ && other->address_ == address_;
+  };
+  if (options_.shared && !has_features_) {
+    has_features_ = std::ranges::any_of(context_.backends, vouches);
+  }
   since_ns_ = context_.reactor.clock().mono_ns();
   std::unique_ptr<Conn> own =
       context_.connect_own_node ? context_.connect_own_node(address_) : nullptr;
@@ -308,7 +316,7 @@ void Backend::write_greeting() {
     // This fails before a login, and before Redis 6.
     add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
   }
-  if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
+  if (context_.holdfast || has_features_) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
   if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   if (options_.reads_replicas) add({"GATEWAY", "READS"}, Greeting::kOptional);
   nonce_ = std::to_string(++context_.nonce);
@@ -349,7 +357,10 @@ bool Backend::take_greeting(std::string_view piece, bool done) {
     knows_meet_ = !failed;
     if (!context_.deployment.meet(address_, nonce_, std::exchange(kept_, {}))) return false;
   }
-  if (greetings_.back() == Greeting::kFeatures) has_features_ = !failed;
+  if (greetings_.back() == Greeting::kFeatures) {
+    if (failed && has_features_) return false;  // The queue has commands that the node lacks.
+    has_features_ = !failed;
+  }
   greetings_.pop_back();
   if (greetings_.empty()) greeted();
   return true;

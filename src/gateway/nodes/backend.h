@@ -181,7 +181,7 @@ class Backend final : public ConnHandler, private ReplySink {
   int64_t heard_ns() const { return heard_ns_; }       // when its last bytes came
   bool is_in_memory() const { return is_in_memory_; }  // It goes to the node of this process.
   std::vector<uint64_t> throttled;                     // the clients that wait for relief
-  // The node has said on this connection that it knows GATEWAY FOR, LISTEN and the like.
+  // The node knows GATEWAY FOR, LISTEN and the like. Until connected(), that is only expected.
   bool has_features() const { return has_features_; }
   bool knows_lone_writes() const { return has_features_ && knows_meet_ && connected(); }
   // The node turns away what would wait on this connection.
