@@ -23,6 +23,8 @@ constexpr int64_t kWantedMs = 5000;    // so long a large value stays after it w
 constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value makes futile
 constexpr int64_t kShareOutMs = 20;    // between requests to evict
 constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primaries to evict
+// So much growth ends the pause of kExhaustedMs, because what was read since can be forgotten.
+constexpr uint64_t kReadSinceBytes = 1 << 20;
 
 // What each shard keeps of its log in memory.
 uint64_t log_share(uint64_t limit, size_t shards) {
@@ -130,7 +132,7 @@ void MemoryLimit::look_soon() {
 // it is served here or a backup: a backup has as many values as its primary.
 uint64_t MemoryLimit::cool_values(uint64_t used) {
   const int64_t now_ns = reactor_.clock().mono_ns();
-  if (exhausted_ && now_ns < cool_again_ns_) return 0;
+  if (exhausted_ && now_ns < cool_again_ns_ && used < cool_again_bytes_) return 0;
   uint64_t freed = 0;
   bool exhausted = true;
   for (const auto& hosted : hosted_) {
@@ -139,6 +141,7 @@ uint64_t MemoryLimit::cool_values(uint64_t used) {
   }
   exhausted_ = exhausted;
   cool_again_ns_ = now_ns + kExhaustedMs * 1'000'000;
+  cool_again_bytes_ = used + kReadSinceBytes;
   return freed;
 }
 

@@ -165,9 +165,10 @@ class MemoryLimit {
   bool full_ = false;      // It is over the limit even without Used::padding.
   bool far_over_ = false;  // It is over the limit by more than the indexes' slack.
   bool work_behind_ = false, slabs_behind_ = false;
-  bool exhausted_ = false;     // and there is nothing that could be kept on the device only
-  int64_t cool_again_ns_ = 0;  // if it is exhausted
-  bool frees_ = false;         // the last look at it freed some
+  bool exhausted_ = false;         // and there is nothing that could be kept on the device only
+  int64_t cool_again_ns_ = 0;      // if it is exhausted
+  uint64_t cool_again_bytes_ = 0;  // or sooner, once so much is used
+  bool frees_ = false;             // the last look at it freed some
   int64_t shared_out_ns_ = 0;
   int64_t helped_ns_ = 0;  // when memory was last within the limit, or owed keys were evicted
   Wanted wanted_;
