@@ -58,7 +58,6 @@ for_a_change() {
   step rehearsal tests/rehearsal/run.sh group
   finish
   step asan-unit asan_unit_tests
-  step cost "${make[@]}" cost
 }
 
 analyses() {
@@ -68,6 +67,7 @@ analyses() {
   step slips build/release/sim --slips --once
   step asan-sim "${make[@]}" FLAVOR=quick-asan sim SIM_ARGS='--first 64 --once' SEEDS=10
   step fuzz-corpus "${make[@]}" fuzz-corpus
+  step cost "${make[@]}" cost
 }
 
 # Gives the command a temporary directory in memory, if it can. On a disk, the stores of several
