@@ -108,8 +108,8 @@ def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
         own, other = ([key for key in KEYS
                        if (f":{nodes.get_node_from_key(key).port} " in first) == wanted][0]
                       for wanted in (True, False))
-        server.client()("EVAL", "for i = 1, 200000 do redis.call('SET', '{' .. KEYS[1] .. '}' .. i, 1)"
-                        " end", 1, own)
+        server.client()("EVAL", "for i = 1, 200000 do redis.call('SET', ARGV[1] .. i, 1) end",
+                        1, own, "{%s}" % own)
         pid = stop_while_loading(server, "holdfast-1")
         check_equal(get(http, "/ready"),
                     (503, "not ready: process node-1 is not serving its keys\n"))

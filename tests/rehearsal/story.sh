@@ -37,10 +37,10 @@ eventually holdfast status --host 10.0.0.1
 
 holdfast cli -h 10.0.0.1 -p 6379 <<'END'
 CONFIG SET maxmemory 256mb
-ACL SETUSER jobs on >password-of-jobs ~bull:* +@all -@dangerous -@admin +info
+ACL SETUSER jobs on >password-of-jobs ~bull:* &* +@all -@dangerous -@admin +info
 ACL SETUSER sessions on >password-of-sessions ~sess:* +@all -@dangerous -@admin +info
-ACL SETUSER cache on >password-of-cache ~page:* +@all -@dangerous -@admin +info
-ACL SETUSER orders on >password-of-orders ~order:* +@all -@dangerous -@admin +info
+ACL SETUSER cache on >password-of-cache ~page:* &* +@all -@dangerous -@admin +info
+ACL SETUSER orders on >password-of-orders ~order:* &* +@all -@dangerous -@admin +info
 END
 count
 
