@@ -318,7 +318,8 @@ def test_a_visitor_does_not_get_the_login_of_the_gateway():
             nodes[2].start()
             page = Page(ports[2]).log_in("inner", "own")
             check_equal(page("GET k"), "$1\r\nv\r\n", "keys need no login of the gateway")
-            check("set resp.password" in page("CLIENT LIST"), "the remedy")
+            remedy = page("CLIENT LIST")
+            check("set resp.password" in remedy, remedy)
 
 
 def test_a_cluster_at_its_coordinator():

@@ -66,7 +66,7 @@ void Backend::connect() {
   const auto vouches = [this](const Backend* other) {
     return other->connected() && other->has_features_ && other->address_ == address_;
   };
-  if (options_.shared && !has_features_) {
+  if (options_.shared && !has_features_ && !was_refused_features_) {
     has_features_ = std::ranges::any_of(context_.backends, vouches);
   }
   since_ns_ = context_.reactor.clock().mono_ns();
@@ -358,6 +358,7 @@ bool Backend::take_greeting(std::string_view piece, bool done) {
     if (!context_.deployment.meet(address_, nonce_, std::exchange(kept_, {}))) return false;
   }
   if (greetings_.back() == Greeting::kFeatures) {
+    was_refused_features_ = failed;
     if (failed && has_features_) return false;  // The queue has commands that the node lacks.
     has_features_ = !failed;
   }

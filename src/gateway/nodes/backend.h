@@ -259,6 +259,7 @@ class Backend final : public ConnHandler, private ReplySink {
   std::vector<Greeting> greetings_;  // the answers that are still to come, the next one last
   bool is_in_memory_ = false;
   bool has_features_ = false;
+  bool was_refused_features_ = false;  // That happens to this one alone if it has no login.
   bool knows_meet_ = false;
   std::string nonce_;                     // of this connection's GATEWAY MEET
   std::optional<uint64_t> owner_;         // that the node was last told of
