@@ -155,7 +155,7 @@ class Backend final : public ConnHandler, private ReplySink {
   std::string local_host() const { return connected() ? conn_->local().host : std::string(); }
   // The connection calls nobody back from now on.
   void mute();
-  // It calls back as these options say from now on.
+  // The connection uses the callbacks of these options from now on.
   void call_back(const BackendOptions& options);
   // Connects, unless it has or has just failed to.
   void open(int64_t now_ns) {
