@@ -52,10 +52,11 @@ bool ClientMemory::may_grow(uint64_t client, bool sends_on, int64_t now_ms) {
 }
 
 // So long the client may go without reading while memory is crowded. TCP shows the progress of a
-// slow reader only now and then. At three shares, the flood comes from those who cannot be slowed.
+// slow reader only now and then. A flood that has grown by a share since publishers were slowed
+// comes from those who cannot be slowed.
 int64_t ClientMemory::patience_ms(const Client& client) const {
   if (!client.flooded() || !floods(2)) return 10'000;
-  return floods(3) ? 100 : 2000;
+  return flood() > std::max(unchecked_flood_, 2 * limit()) + limit() ? 100 : 2000;
 }
 
 void ClientMemory::relieve() {
@@ -64,6 +65,7 @@ void ClientMemory::relieve() {
     count_all();
     const std::vector<Client*> large = largest_first();
     if (strict()) close_largest(large);
+    if (has_unused_) unchecked_flood_ = flood();
     has_unused_ = !strict() && used_ && used_() < options_.memory_limit;
     if (!has_unused_) close_silent(large);
     if (!waiting_.empty() && floods(2)) close_slowest(large);
@@ -72,6 +74,7 @@ void ClientMemory::relieve() {
     if (rests_) reactor_.run_after(kRestMs, lifetime_.guard([this] { rests_ = false; }));
   }
   if (!floods(1)) slowed_ms_ = 0;
+  unchecked_flood_ = std::min(unchecked_flood_, flood());
   slows_publishers_ = slows_publishers_ && floods(2);
   if (slows_publishers_ && !looks) return;
   for (const uint64_t id : std::exchange(waiting_, {})) {

@@ -143,9 +143,8 @@ class ClientMemory {
     const uint64_t bytes = HeldMemory::total(HeldMemory::kMessage);
     return bytes == 0 || has_own_limit(ClientClass::kPubSub) ? 0 : bytes;
   }
-  bool floods(uint64_t shares) const {
-    return !has_unused_ && (sum_.flood + messages()) / shares > limit();
-  }
+  uint64_t flood() const { return sum_.flood + messages(); }
+  bool floods(uint64_t shares) const { return !has_unused_ && flood() / shares > limit(); }
   int64_t patience_ms(const Client& client) const;
   void relieve();
   std::vector<Client*> largest_first() const;
@@ -163,6 +162,7 @@ class ClientMemory {
   uint64_t sender_ = 0;    // whose turn it is to send its whole pipeline
   int64_t sent_ms_ = 0;    // when it last used that turn
   int64_t slowed_ms_ = 0;  // how long publishers have waited since the flood was below one share
+  uint64_t unchecked_flood_ = 0;  // what is left of a flood that grew while memory was unused
   bool slows_publishers_ = false;
   bool rests_ = false;       // between two looks at all clients
   bool has_unused_ = false;  // At the last look, the process was below memory.limit.

@@ -361,13 +361,14 @@ def test_wal_create_does_not_search_its_empty_log():
 
 
 def test_a_limit_does_not_wake_an_idle_server():
+    """Each turn may be followed by one look at the memory. A timer for it would add a dozen."""
     def wake_ups(server):
         return of_process(server, "status", "voluntary_ctxt_switches")
 
     with Server("memory.limit=64mb") as limited, Server() as free:
         before = wake_ups(limited), wake_ups(free)
         wait_for("thirty wake-ups", lambda: wake_ups(free) >= before[1] + 30)
-        check(wake_ups(limited) - before[0] < 2 * (wake_ups(free) - before[1]), "it wakes often")
+        check(wake_ups(limited) - before[0] < 4 * (wake_ups(free) - before[1]), "it wakes often")
 
 
 if __name__ == "__main__":

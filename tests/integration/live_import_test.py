@@ -541,7 +541,8 @@ def test_sentinels_and_a_group_that_both_fail_over():
             Redis(*QUICK_SYNC, "--replicaof", "127.0.0.1", master.port) as replica, \
             Group() as group, master.client() as c:
         fill(master.port)
-        check_equal(c("WAIT", 1, 60_000), 1)
+        # WAIT counts only the writes of its own connection.
+        check_equal(c.pipeline([("SET", "before", 1), ("WAIT", 1, 60_000)])[1], 1)
         for redis in (master, replica):
             with redis.client() as admin:
                 admin("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all")

@@ -2,6 +2,7 @@
 import contextlib
 import select
 import signal
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -262,6 +263,7 @@ def test_a_subscriber_that_stays_slow_is_closed_and_does_not_set_the_pace():
 
 
 def test_a_burst_closes_none_of_many_subscribers_that_keep_one_pace():
+    """The backlog fills the unused memory before any publisher is slowed."""
     done = threading.Event()
 
     def read_steadily(subscribers):
@@ -269,10 +271,12 @@ def test_a_burst_closes_none_of_many_subscribers_that_keep_one_pace():
             for ready in select.select(subscribers, [], [], 0)[0]:
                 ready.recv(50_000)
 
-    with Server("memory.limit=16mb") as server, server.client() as c, \
+    with Server("memory.limit=48mb") as server, server.client() as c, \
             contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
         subscribers = [stack.enter_context(server.client()) for _ in range(40)]
         for subscriber in subscribers:
+            # A buffer that the kernel has enlarged can hide a reader's progress for seconds.
+            subscriber.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
             subscriber("SUBSCRIBE", "news")
         pool.submit(read_steadily, [subscriber.socket for subscriber in subscribers])
         try:
