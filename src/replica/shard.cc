@@ -277,9 +277,22 @@ void Shard::end_own_command(std::string_view what) {
   traces_.wrote({seq, 0, what, now_ns, now_ns, now_ns});
 }
 
-void Shard::submit() {
+// A group costs each member a write, two messages and their wake-ups, however small it is. While
+// two are on their way, a third would have to wait for the devices anyway, so it grows meanwhile.
+void Shard::submit(Haste haste) {
+  constexpr size_t kGroupsOnTheirWay = 2, kFewBytes = 64 << 10;
   if (failed() || deposed_) return;
   if (writer_.open()) end_entry();
+  if (haste == Haste::kMayGather && submitted_.size() >= kGroupsOnTheirWay && !pending_.empty() &&
+      gathered_bytes() <= kFewBytes) {
+    if (submit_timer_ != 0) return;
+    submit_timer_ = reactor_.run_after(1, lifetime_.guard([this] {
+      submit_timer_ = 0;
+      submit();
+    }));
+    return;
+  }
+  if (submit_timer_ != 0) reactor_.cancel(std::exchange(submit_timer_, 0));
   if (checkpoint_due()) checkpoint_.start();
   checkpoint_.committed();
   if (pending_.empty()) return;

@@ -208,8 +208,10 @@ class Shard final : private ReplicaOwner {
   // Logged and not submitted.
   size_t gathered_bytes() const { return writer_.written(); }
 
-  // Hands the entries since the last call to the engine. Called at the end of each turn.
-  void submit();
+  // Hands the entries since the last call to the engine. Called at the end of each turn, when a few
+  // entries may stay behind to gather others, for a millisecond at most.
+  enum class Haste : uint8_t { kAtOnce, kMayGather };
+  void submit(Haste haste = Haste::kAtOnce);
 
   // That entry is one of those which the next submit() makes one group: all of them are committed,
   // or none.
@@ -354,7 +356,7 @@ class Shard final : private ReplicaOwner {
   int64_t log_clock_ms_ = 0;
   Status failure_;
 
-  std::string pending_;            // entries of this turn
+  std::string pending_;            // entries that are not submitted
   LargeValues large_values_;       // among them
   EntryWriter writer_{&pending_};  // open between commands, too, while others may share the entry
   uint64_t run_ = 0;               // as given to begin_command()
@@ -367,6 +369,7 @@ class Shard final : private ReplicaOwner {
                     [this](const LogPosition& upto) { release_log(upto); }};
   Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;
+  TimerId submit_timer_ = 0;                        // while they wait for a later turn
   std::deque<std::pair<Seq, uint64_t>> submitted_;  // groups: last entry, bytes
   uint64_t uncommitted_bytes_ = 0;
   WriteTraces traces_;

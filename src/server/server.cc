@@ -147,7 +147,7 @@ Server::~Server() {
 void Server::turn_end() {
   memory_.turn_end();
   admission_.admit();
-  for (Shard* shard : shards_.all()) shard->submit();
+  for (Shard* shard : shards_.all()) shard->submit(Shard::Haste::kMayGather);
   for (Devices* devices : hooks_.devices()) {
     if (devices != nullptr) devices->submit();
   }

@@ -40,6 +40,38 @@ TEST_CASE("shard: entries of a turn are one group; commit follows the engine") {
   CHECK(commits == 1);
 }
 
+TEST_CASE("shard: entries of several turns are one group while two others are on their way") {
+  SimReactor reactor;
+  ScriptedEngine engine;
+  RandomReplica r(reactor, engine);
+  REQUIRE(open_and_recover(r.shard).ok());
+  engine.hold();
+  const auto groups_after = [&](int turns, size_t bytes = 1) {
+    for (int i = 0; i < turns; ++i) {
+      r.shard.begin_command(1000);
+      r.shard.emit(Effect::put_string(0, r.keyspace.key("k"), std::string(bytes, 'v'), 0));
+      r.shard.end_command();
+      r.shard.submit(Shard::Haste::kMayGather);
+    }
+    return engine.held();
+  };
+  CHECK(groups_after(1) == 1);
+  CHECK(groups_after(1) == 2);
+  CHECK(groups_after(10) == 2);
+  SUBCASE("until one is committed") {
+    engine.release_all();
+    r.shard.submit(Shard::Haste::kMayGather);
+    CHECK(engine.held() == 1);
+  }
+  SUBCASE("until it is large") { CHECK(groups_after(2, 40'000) == 3); }
+  SUBCASE("for a millisecond at most") {
+    reactor.run_for(1);
+    CHECK(engine.held() == 3);
+  }
+  engine.release_all();
+  CHECK(r.shard.commit_seq() == r.shard.last_seq());
+}
+
 TEST_CASE("shard: commands of one run share an entry until another one comes or it is large") {
   SimReactor reactor;
   ScriptedEngine engine;
