@@ -11,6 +11,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -34,6 +35,8 @@
 #include "server/metrics/metrics.h"
 
 namespace holdfast {
+
+class JointReads;
 
 struct GatewayHooks {
   // The primary of a shard cannot be reached, broke its connection, or does not answer.
@@ -120,10 +123,11 @@ class Gateway {
   }
   // No command has to wait for a map or for the users.
   bool is_ready() const { return is_ready_ && busy_node == nullptr; }
-  const BusyNode* busy_node = nullptr;  // only within serve_while_busy()
-  bool has_own_settings = false;        // that CONFIG SET has changed
-  bool has_own_password = false;        // CONFIG SET has changed resp.password.
-  int highest_database = 0;             // that a node has let the gateway's own user select
+  const BusyNode* busy_node = nullptr;      // only within serve_while_busy()
+  bool has_own_settings = false;            // that CONFIG SET has changed
+  bool has_own_password = false;            // CONFIG SET has changed resp.password.
+  int highest_database = 0;                 // that a node has let the gateway's own user select
+  std::shared_ptr<JointReads> joint_reads;  // null before the first
 
   // Without cluster.secret, a gateway is not told the shared key, and its own login ends when that
   // user's password is changed. So it goes on with the passwords that clients have shown to be

@@ -211,6 +211,8 @@ void gateway_section(const GatewayFigures& own, const GatewayStats& stats, Metri
             "ASK replies from nodes.");
   t.counter("gateway_sent_apart", "holdfast_gateway_sent_apart_total", stats.sent_apart,
             "Commands sent again on another connection, because they had to wait at their node.");
+  t.counter("gateway_joint_reads", "holdfast_gateway_joint_reads_total", stats.joint_reads,
+            "Reads over several shards that went together with those of other clients.");
   t.counter("gateway_sent_to_primary", "holdfast_gateway_sent_to_primary_total",
             stats.sent_to_primary, "Reads that the nearest copy has left to the primary.");
   t.counter("gateway_given_up", "holdfast_gateway_given_up_total", stats.given_up,

@@ -240,7 +240,7 @@ void Session::end_shared_request() {
   CommandContext& context = spanning->context();
   const uint64_t start = output.position();
   take_decision(*spanning, std::exchange(request.number, {}), false);
-  context.observe(context.shard().last_seq());
+  if (context.shard().has_emitted()) context.observe(context.shard().last_seq());
   finish_reply(context, start);
   ++front.stats().cross_shard_shared_requests;
   request.stage = NodeRequest::Stage::kAnswered;

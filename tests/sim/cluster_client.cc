@@ -26,6 +26,7 @@ ClusterClient::ClusterClient(uint32_t number, std::vector<std::string> servers, 
 
 void ClusterClient::start() {
   at_ = manner_.watches ? number_ % servers_.size() : random_.below(servers_.size());
+  if (manner_.in_crowd) at_ = 0;
   connect_soon();
   think();
   watch();
@@ -40,7 +41,10 @@ void ClusterClient::finish() {
 void ClusterClient::think() {
   const auto most = static_cast<uint64_t>(manner_.think_ms);
   const int64_t idle = refused_ ? kRefusedMs : 0;
-  reactor_.run_after(1 + idle + static_cast<int64_t>(random_.below(most)), [this] {
+  const int64_t ms =
+      manner_.in_crowd ? manner_.think_ms - reactor_.clock().mono_ns() / kNsPerMs % manner_.think_ms
+                       : 1 + idle + static_cast<int64_t>(random_.below(most));
+  reactor_.run_after(ms, [this] {
     ask();
     think();
   });
@@ -58,9 +62,11 @@ void ClusterClient::ask() {
     again = std::move(last_.front());
     last_.pop_front();
   }
-  Asked asked = again             ? again()
-                : manner_.watches ? workload_.next_read(number_)
-                                  : workload_.next(number_);
+  const int64_t beat = reactor_.clock().mono_ns() / kNsPerMs / manner_.think_ms;
+  Asked asked = again                               ? again()
+                : manner_.in_crowd && beat % 2 == 0 ? workload_.read_strings(number_)
+                : manner_.watches                   ? workload_.next_read(number_)
+                                                    : workload_.next(number_);
   send(std::move(asked), std::move(again));
 }
 
@@ -103,7 +109,8 @@ void ClusterClient::disconnect() {
     if (waiting.again) last_.push_front(std::move(waiting.again));
   }
   waiting_.clear();
-  if (!leaves_ && !stays()) at_ = random_.below(servers_.size());
+  if (!leaves_ && !stays() && (!manner_.in_crowd || finishing_))
+    at_ = random_.below(servers_.size());
   leaves_ = false;
   connect_soon();
 }

@@ -25,6 +25,8 @@ class ClusterClient final : public ConnHandler {
     int64_t patience_ms = 1000;
     // Only reads, from one node whatever that says: it asks a primary that was deposed, too.
     bool watches = false;
+    // All such clients go to the same door and ask at the same moments, so they share batches.
+    bool in_crowd = false;
     bool reads_replicas = false;  // It names a library whose reads a cluster's replicas answer.
     Door door = Door::kDirect;    // A gateway sends nobody elsewhere.
   };

@@ -236,6 +236,9 @@ void ClusterWorld::make_clients_over_shards() {
     if (doors(manner.door).empty()) manner.door = Door::kMembersGateway;
     make_client(manner, workloads_[0]);
   }
+  const ClusterClient::Manner crowd{
+      .think_ms = 200 + up_to(300), .pipeline = 1, .in_crowd = true, .door = Door::kMembersGateway};
+  for (int i = random_.one_in(2) ? 6 : 0; i > 0; --i) make_client(crowd, workloads_[0]);
 }
 
 void ClusterWorld::make_client(const ClusterClient::Manner& manner, Workload& workload) {

@@ -134,6 +134,9 @@ void ClusterNode::count_process() {
     may_show(shard->id(), shard->commit_seq());
     marks_["checkpoints"] += shard->checkpoint().finished_count();
   }
+  if (process_->own_gateway != nullptr) {
+    marks_["over shards: joint reads"] += process_->own_gateway->context().stats.joint_reads;
+  }
   if (keeps_data()) {
     marks_["over shards: shared commits"] +=
         process_->keeper->server().stats().cross_shard_shared_requests;

@@ -60,6 +60,7 @@ const std::vector<std::string> kMarks = {
     "over shards: MULTI",
     "over shards: WATCH",
     "over shards: deferred calls",
+    "over shards: joint reads",
     "over shards: scripts",
     "over shards: shared commits",
     "over shards: spoiled watches",

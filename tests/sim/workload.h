@@ -85,6 +85,8 @@ class Workload {
   std::vector<Asked> pipeline(uint32_t client);
   // Of an object that others write often.
   Asked next_read(uint32_t client);
+  // An MGET over shards. REQUIRES: the story has such requests.
+  Asked read_strings(uint32_t client);
   // Reads of every object, each to be recorded when it is asked for.
   std::vector<std::function<Asked()>> final_reads(uint32_t client);
 
@@ -152,7 +154,6 @@ class Workload {
   Asked ask_over_shards(uint32_t client);
   bool carried_out(history::TransactionId id, const Reply& last, const char* form);
   Asked lone_step(uint32_t client, const history::Step& step);
-  Asked read_strings(uint32_t client);
   Asked run_as_multi(uint32_t client, const Plan& plan);
   Asked run_two(uint32_t client);
   Asked run_as_script(uint32_t client, const Plan& plan);

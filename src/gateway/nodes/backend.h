@@ -52,6 +52,7 @@ struct GatewayStats {
   Counter asked = 0;
   Counter sent_apart = 0;       // commands that a node turned away from a shared connection
   Counter sent_to_primary = 0;  // reads that the nearest copy did not answer
+  Counter joint_reads = 0;      // that went to a home together with those of other clients
   Counter given_up = 0;         // refused until their time was over
   Counter unknown = 0;          // writes of which nobody knows whether they were carried out
   Counter suspects = 0;         // reports of a primary that cannot be reached

@@ -31,6 +31,18 @@ std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction*
   return keys;
 }
 
+std::optional<RequestGroup::Short> as_short(const CommandContext& c, const Transaction* queue) {
+  constexpr size_t kMostBytes = 16 << 10;
+  RequestGroup::Short kind;
+  bool is_short = queue == nullptr || !queue->is_gathered();
+  visit_commands(queue, c.command, c.args, 0, [&](const Command& each, auto words, int) {
+    for (const std::string_view word : words) kind.bytes += sizeof(std::string) + word.size();
+    kind.writes = kind.writes || each.has(kWrite) || each.has(kMayReplicate);
+    is_short = is_short && kind.bytes <= kMostBytes && ShardCalls::needs_one_round(each, words);
+  });
+  return is_short ? std::optional(kind) : std::nullopt;
+}
+
 // Why the command cannot be a part of a transaction over several shards; empty if it can.
 std::string refusal_over_shards(const CommandContext& c, const ServerHooks& node,
                                 const Command& command, std::span<const std::string_view> args) {
@@ -98,6 +110,10 @@ CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
       db_(first_db_) {
   const bool watches = queue != nullptr && (queue->checks_watch() || !queue->watches.empty());
   RequestGroup::Line* const line = watches || rolls_back ? nullptr : host.line;
+  if (const auto kind = line == nullptr ? std::nullopt : as_short(c, queue)) {
+    group_ = RequestGroup::gather(host.home, *line, *this, *kind);
+    if (group_ != nullptr) return;
+  }
   group_ = std::make_shared<RequestGroup>(host.home, line, *this, declared_keys(c, queue));
   group_->go_on();
 }
@@ -108,8 +124,8 @@ CrossShardRequest::~CrossShardRequest() {
 }
 
 bool CrossShardRequest::waits() const {
-  return attempt().state() == Attempt::State::kWaiting ||
-         (!has_failed() && group_->requests()[0] != this);
+  return !has_failed() &&
+         (attempt().state() != Attempt::State::kPledged || group_->requests()[0] != this);
 }
 
 void CrossShardRequest::write_reply() {

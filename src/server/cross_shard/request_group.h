@@ -1,8 +1,9 @@
 // RequestGroup: the cross-shard requests that share one Attempt, and so its two commits.
 //
-// Each request begins in a group of its own. A group that has had to wait for its locks takes in
-// the others that wait for any of the same keys. Its requests run one after another, as if they
-// were one transaction, and the session of the first has them all decided in one entry.
+// Short requests that come to a busy home begin in one group, and any other in a group of its own.
+// A group that has had to wait for its locks takes in the others that wait for any of the same
+// keys. Its requests run one after another, as if they were one transaction, and the session of the
+// first has them all decided in one entry.
 //
 // T11 No request fails for another's sake. If a shared attempt fails, each request starts over
 // alone.
@@ -12,8 +13,10 @@
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "replica/transactions/home.h"
@@ -22,8 +25,24 @@ namespace holdfast {
 
 class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
  public:
-  // The groups of a node that wait for locks and may be taken in, the oldest first.
-  using Line = std::list<RequestGroup*>;
+  // The groups of short requests of one home that write, or that do not.
+  struct Lane {
+    std::weak_ptr<RequestGroup> newest;
+    int groups = 0;
+  };
+  // The groups of a node that may share.
+  struct Line {
+    Reactor& reactor;
+    std::list<RequestGroup*> waiting = {};  // for locks, the oldest first
+    std::map<std::pair<ShardId, bool>, Lane> lanes = {};
+    int64_t requests = 0;        // in all groups that have this line
+    int64_t rests_until_ns = 0;  // After a shared attempt has failed, requests begin alone.
+  };
+  // A request that needs one round, and so keeps no other waiting for long.
+  struct Short {
+    size_t bytes = 0;
+    bool writes = false;
+  };
 
   class Request {
    public:
@@ -44,9 +63,13 @@ class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
 
   // `line`: null if the request shares with no other. It outlives the group, and so does the home.
   RequestGroup(Home& home, Line* line, Request& first, std::vector<LockedKey> declared);
-  ~RequestGroup() { leave_line(); }
+  ~RequestGroup();
   RequestGroup(const RequestGroup&) = delete;
   RequestGroup& operator=(const RequestGroup&) = delete;
+
+  // Puts the request into a group that takes others too, until the one before it has ended. Null:
+  // it has to begin alone.
+  static std::shared_ptr<RequestGroup> gather(Home& home, Line& line, Request& request, Short kind);
 
   Attempt& attempt() { return attempt_; }
   const std::vector<Request*>& requests() const { return requests_; }
@@ -58,16 +81,21 @@ class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
   void remove(Request& request);
 
  private:
+  static constexpr size_t kMostRequests = 128;
+
+  void begin_after(int64_t ms);
   void leave_line();
   void take_in_waiting();
   bool run();
 
   Line* const line_;
-  std::optional<Line::iterator> place_;
+  Lane* lane_ = nullptr;  // null unless gather() has made it
+  std::optional<std::list<RequestGroup*>::iterator> place_;
   Attempt attempt_;
   AttemptId begun_ = attempt_.id();  // for which the requests have been run
   std::vector<Request*> requests_;
-  size_t done_ = 0;  // of those; their replies are known
+  size_t done_ = 0;        // of those; their replies are known
+  size_t room_bytes_ = 0;  // for further requests; 0 once the group has begun
   bool is_shared_ = false, is_decided_ = false;
 };
 
