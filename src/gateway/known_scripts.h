@@ -17,13 +17,15 @@
 #include <string_view>
 #include <vector>
 
+#include "script/declared_keys.h"
+
 namespace holdfast {
 
 struct KnownScript {
   uint64_t serial = 0;  // no other script has it, not even the same text after SCRIPT FLUSH
   std::string text;
-  bool named = false;                      // loaded, or called by its hash
-  std::optional<bool> declares_keys = {};  // see declared_keys.h; found out when it is first run
+  bool named = false;                  // loaded, or called by its hash
+  std::optional<KeyReach> reach = {};  // It is found out when the script is first run.
 };
 
 class KnownScripts {

@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "resp/protocol/parser.h"
-#include "script/declared_keys.h"
 #include "script/redis_library.h"
 
 namespace holdfast {
@@ -98,10 +97,9 @@ bool Scripts::may_use_undeclared_keys(const Command& command,
   const Script* script = command.spec.name.starts_with("evalsha") ? find(args[1])
                          : command.spec.name.starts_with("eval")  ? find_text(args[1])
                                                                   : nullptr;
-  if (script != nullptr && !script->declares_keys.has_value()) {
-    script->declares_keys = uses_only_declared_keys(script->text, commands);
-  }
-  return script == nullptr || script->declares_keys == false;
+  if (script == nullptr) return true;
+  if (!script->reach) script->reach = reach_of_script(script->text, commands);
+  return !stays_in_declared_slots(*script->reach, args);
 }
 
 const Script* Scripts::load(std::string_view text, std::string* error) {

@@ -41,7 +41,8 @@ class Delivery final : public ReplySink {
     virtual void on_all_parts(Fanout& fanout) = 0;  // have been answered
     // Nothing is in flight. Either all is answered, or some calls wait for retry().
     virtual void on_landed() = 0;
-    virtual void on_login_refused() = 0;  // by a node, which had accepted it before
+    virtual void on_login_refused() = 0;      // by a node, which had accepted it before
+    virtual void on_function_replaced() = 0;  // A node has had to keep it in its slot.
 
    protected:
     ~Owner() = default;
@@ -79,6 +80,7 @@ class Delivery final : public ReplySink {
   }
   // `slot` is -1 for several. `roams`: the command may use the keys of any slot.
   bool keeps_order(int slot, bool roams) { return !(roams || roams_) || keeps_slot(slot, roams); }
+  bool has_other_slots(int slot) const { return !idle() && slot != slot_in_flight_; }  // in flight
   bool has_room(GatewayNode* node, size_t bytes);
   void relieve() {
     throttled_ = false;
@@ -91,6 +93,7 @@ class Delivery final : public ReplySink {
 
   // --- sending ---
   void set_time(int64_t now_ns) { now_ns_ = now_ns; }  // when the input at hand was read
+  int64_t time_ns() const { return now_ns_; }
   NodeCall& take_call();
   // Gives a write the number by which the shard of its keys knows it again.
   void number_write(NodeCall& call);

@@ -44,7 +44,7 @@ constexpr std::string_view kCommandsOf02 =
     " before gateway|features gateway|fence gateway|for gateway|gathered gateway|listen "
     "gateway|ready gateway|resume sentinel shard|upgrade ";
 constexpr std::string_view kCommandsOf03 =
-    " gateway|accept gateway|meet gateway|reads sentinel|get-primary-addr-by-name "
+    " gateway|accept gateway|meet gateway|reach gateway|reads sentinel|get-primary-addr-by-name "
     "sentinel|primaries "
     "sentinel|primary sentinel|reset shard|found ";
 

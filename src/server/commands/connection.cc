@@ -6,6 +6,7 @@
 #include "resp/facts.h"
 #include "resp/front.h"
 #include "server/commands/families.h"
+#include "server/commands/within.h"
 #include "server/context.h"
 #include "server/server.h"
 
@@ -116,14 +117,7 @@ void hello(Call& c) {
 void tag(CommandContext& c) { session_of(c).take_tag(c.args); }
 
 // Answers nothing, as TAG. What it says holds for the next command.
-void within(CommandContext& c) {
-  auto slots = std::make_unique<std::vector<SlotRange>>();
-  const bool parsed = parse_slots(c.args[1], slots.get());
-  size_t count = 0;  // Repeated ranges would make the next command take any time and memory.
-  for (const SlotRange& range : *slots) count += size_t{1} + range.last - range.first;
-  if (!parsed || count > kSlotCount) return c.client.close_now("slots that are none");
-  c.origin.request.slots = std::move(slots);
-}
+void within(CommandContext& c) { take_slots(session_of(c), c.args[1]); }
 
 constexpr uint32_t kConnectionAnyTime =
     kNoScript | kLoading | kStale | kFast | kNoAuth | kAllowBusy;

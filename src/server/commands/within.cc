@@ -7,6 +7,15 @@
 
 namespace holdfast {
 
+void take_slots(Session& session, std::string_view text) {
+  auto slots = std::make_unique<std::vector<SlotRange>>();
+  const bool parsed = parse_slots(text, slots.get());
+  size_t count = 0;  // Repeated ranges would make the next command take any time and memory.
+  for (const SlotRange& range : *slots) count += size_t{1} + range.last - range.first;
+  if (!parsed || count > kSlotCount) return session.close_now("slots that are none");
+  session.request.slots = std::move(slots);
+}
+
 Within find_within(const CommandContext& c, std::vector<SlotRange>* elsewhere) {
   const Shards& shards = c.server.shards();
   if (c.within == nullptr) return {{}, shards.served()};

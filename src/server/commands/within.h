@@ -1,6 +1,9 @@
 // The part of a command on all shards that concerns this node. A gateway names the slots that it
 // expects here (WITHIN), is told which of them are not, and asks for those where they are now. So
 // a failover or a move in the middle of such a command leaves nothing out.
+//
+// In front of an FCALL, WITHIN says that the function must not leave the slot of its keys, because
+// its client's later commands are on their way to other slots (gateway/session/function_reaches.h).
 #pragma once
 
 #include <optional>
@@ -14,6 +17,14 @@ struct Within {
   std::vector<SlotId> slots;   // named and served here; empty without WITHIN
   std::vector<Shard*> shards;  // that have those slots; without WITHIN, all that serve here
 };
+
+// A function has tried to leave its slot behind WITHIN.
+inline constexpr std::string_view kFunctionReplaced =
+    "TRYAGAIN the function was replaced during this pipeline, and now uses another slot: it has "
+    "changed nothing";
+
+// Takes the argument of WITHIN, which holds for the session's next command.
+void take_slots(Session& session, std::string_view text);
 
 // Replies nothing. `elsewhere` gets the named slots that are not served here.
 Within find_within(const CommandContext& c, std::vector<SlotRange>* elsewhere);

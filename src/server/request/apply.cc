@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "resp/protocol/refusals.h"
+#include "server/commands/within.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/gateways/gateway_link.h"
@@ -197,8 +198,9 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     return finish_reply(&command, start, context.observed());
   }
   if (number.given() && !gateway->is_first_run(context, route, number)) return;
-  if (route.spans) {
-    request.nesting = {};
+  if (route.spans) request.nesting = {};
+  const bool is_confined = slots != nullptr && command.spec.name.starts_with("fcall");
+  if (route.spans && !is_confined) {
     run_over_shards(context, route, number, parsed.traced,
                     rolls_back(*this, command, server_.options()));
     *clock_ns = server_.clock().mono_ns();
@@ -206,7 +208,12 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   }
   CallTimes times{request.came_ns, *clock_ns};
   const ReplyWriter::Mark mark{start, reply.error_count()};
-  run_here(context, route, parsed.traced || &command != parsed.command, clock_ns);
+  if (route.spans) [[unlikely]] {
+    executor.begin(context, route, 0);
+    reply.error(kFunctionReplaced);
+  } else {
+    run_here(context, route, parsed.traced || &command != parsed.command, clock_ns);
+  }
   times.applied_ns = *clock_ns;
   if (context.waits() && (context.starts_over() || block_reason_ == BlockReason::kRepeat)) {
     executor.end(context, route, times);
