@@ -17,6 +17,7 @@ constexpr char kStateWithShared = 7;   // has feeds too; also of a shard with ot
 constexpr char kStateWithIndexes = 8;  // has what is shared too
 constexpr char kStateWithTransactions = 9;  // has indexes too
 constexpr char kStateWithUsers = 10;        // the same, with outcomes that belong to users
+constexpr char kStateWithQuotes = 11;       // the same, with replies that quote
 constexpr char kStateWithoutOutcomes = 3;   // as versions before wrote it
 constexpr char kUnfinished = 0x55;          // in place of a version
 
@@ -73,7 +74,9 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
   const bool shares =
       indexes || !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
   const bool feeds = shares || !keyspace.catalog().feeds().empty();
-  std::string state(1, users          ? kStateWithUsers
+  const bool quotes = keyspace.catalog().outcomes().has_quotes();
+  std::string state(1, quotes         ? kStateWithQuotes
+                       : users        ? kStateWithUsers
                        : transactions ? kStateWithTransactions
                        : indexes      ? kStateWithIndexes
                        : shares       ? kStateWithShared
@@ -112,6 +115,7 @@ StoreFormat format_for_state(std::string_view state) {
   if (state.empty() || state[0] == kUnfinished || state[0] < kStateWithShared) {
     return StoreFormat::kAnyRelease;
   }
+  if (state[0] >= kStateWithQuotes) return StoreFormat::kOf03;
   return state[0] <= kStateWithTransactions ? StoreFormat::kLastOf01 : StoreFormat::kOf02;
 }
 
@@ -134,7 +138,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithUsers;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithQuotes;
   if (!known && version > kStateVersion)
     return written_by_newer("checkpoint", static_cast<uint8_t>(version));
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;

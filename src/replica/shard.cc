@@ -127,6 +127,7 @@ void Shard::emit(const Effect& effect) {
     HF_ASSERT(locks_.empty() || locks_.holder(effect.db, effect.key, true) == nullptr ||
               is_feed(keyspace_.catalog().feeds(), effect.db, effect.key.bytes));  // T1
   }
+  if (keyspace_.catalog().outcomes().has_quotes()) endangered_.save(effect, moves_slots_);
   const size_t first = first_listener();
   for (size_t i = first; i < listeners_end_; ++i) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
@@ -221,6 +222,7 @@ void Shard::keep_effects() {
 // The entry stays, empty: the reply and the table of erases wait for its seq. A trial has none.
 void Shard::undo_effects() {
   if (std::exchange(tried_, nullptr) != nullptr) return undo_.take_back(last_.seq);  // T2
+  endangered_.clear();
   if (!emitted_) return undo_.keep();
   if (undo_.is_begun()) {
     undo_.take_back();
@@ -232,7 +234,19 @@ void Shard::undo_effects() {
   large_values_.forget(last_.seq);
 }
 
+// Q2. No listener cares for these effects, and nothing undoes them any more.
+void Shard::spell_out_replies() {
+  if (emitted_) {
+    endangered_.visit([this](const Effect& effect) {
+      writer_.add(effect);
+      apply(effect, last_.seq, keyspace_);
+    });
+  }
+  endangered_.clear();
+}
+
 Seq Shard::end_command() {
+  if (!endangered_.empty()) spell_out_replies();
   if (!std::exchange(emitted_, false)) return 0;
   if (run_ == 0) end_entry();
   if (spoilt_) stop_serving_spoilt();

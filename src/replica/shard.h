@@ -47,6 +47,7 @@
 #include "replica/transactions/key_locks.h"
 #include "replica/write_traces.h"
 #include "store/effects/effect.h"
+#include "store/effects/quotes.h"
 #include "store/effects/undo.h"
 #include "store/keyspace.h"
 
@@ -284,6 +285,7 @@ class Shard final : private ReplicaOwner {
   Status join_emptied(RecoveredShard recovered);
   void try_effect(const Effect& effect);
   void save_for_undo(const Effect& effect);
+  void spell_out_replies();
   void end_entry();
   void free_memory();
   std::string checkpoint_state(const LogSummary& log) const;
@@ -376,6 +378,7 @@ class Shard final : private ReplicaOwner {
   RecoveryReport recovery_;
   uint64_t loaded_bytes_ = 0;  // that nobody was told of yet
   Undo undo_{keyspace_};
+  EndangeredReplies endangered_{keyspace_};  // by the command at hand
   Lifetime lifetime_;
 };
 

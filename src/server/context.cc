@@ -92,6 +92,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   }
   if (object->encoding() == Encoding::kPaged && with_value) [[unlikely]]
     need_pages();
+  if (origin.quotable.is_on() && with_value) origin.quotable.note(db, key.bytes, *object);
   // The shard that has lent a key has judged its expiry, by the time of its own branch.
   if (borrows() && executor.shards().serving(owning_slot(db, key.slot)) != shard_) [[unlikely]] {
     return object;

@@ -31,6 +31,7 @@
 #include "server/request/request.h"
 #include "server/route.h"
 #include "store/effects/effect.h"
+#include "store/effects/quotes.h"
 #include "store/keyspace.h"
 
 namespace holdfast {
@@ -64,6 +65,7 @@ class CallOrigin {
   virtual bool may_span_shards() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
+  QuotableKeys quotable;                         // It is on while a numbered write runs.
 
  protected:
   std::unique_ptr<KeyWait> key_wait_;

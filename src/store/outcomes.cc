@@ -6,11 +6,13 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "store/key.h"
+#include "store/quoting_reply.h"
 
 namespace holdfast {
 namespace {
 
-constexpr uint8_t kOutcomeHasReply = 1, kOutcomeHasUser = 2;
+constexpr uint8_t kOutcomeHasReply = 1, kOutcomeHasUser = 2, kOutcomeQuotes = 4, kOutcomeAmends = 8;
 // Making room goes through all clients, so it is done only once for so many bytes.
 constexpr size_t kOutcomesStepBytes = Outcomes::kMaxBytes / 32;
 
@@ -22,7 +24,8 @@ void Remembered::encode(std::string* out) const {
   char* end = store_varint(head + sizeof tag.gateway, tag.session);
   end = store_varint(store_varint(end, tag.number), tag.number - tag.first);
   const bool has_user = tag.user != WriteTag::kNoUser;
-  *end++ = static_cast<char>((has_reply ? kOutcomeHasReply : 0) | (has_user ? kOutcomeHasUser : 0));
+  *end++ = static_cast<char>((has_reply ? kOutcomeHasReply : 0) | (has_user ? kOutcomeHasUser : 0) |
+                             (quotes ? kOutcomeQuotes : 0) | (amends ? kOutcomeAmends : 0));
   store_fixed(end, tag.user);
   out->append(head, end - head + (has_user ? sizeof tag.user : 0)).append(reply);
 }
@@ -39,9 +42,15 @@ bool Remembered::decode(std::string_view bytes, Remembered* into) {
   if (has_user && into->tag.user <= WriteTag::kNoLogin) return false;
   into->tag.first = into->tag.number - open;
   into->has_reply = (flags & kOutcomeHasReply) != 0;
+  into->quotes = (flags & kOutcomeQuotes) != 0;
+  into->amends = (flags & kOutcomeAmends) != 0;
   into->reply = in.bytes(in.left());
-  return in.ok() && into->tag.given() && open <= into->tag.number &&
-         flags <= (kOutcomeHasReply | kOutcomeHasUser) &&
+  if ((into->quotes || into->amends) && !has_user) return false;
+  if (into->quotes) {
+    const std::optional<QuotingReply> quoting = QuotingReply::decode(into->reply);
+    if (!quoting || into->amends || quoting->size > kMaxLongReplyBytes) return false;
+  }
+  return in.ok() && into->tag.given() && open <= into->tag.number && flags < 2 * kOutcomeAmends &&
          (into->has_reply || into->reply.empty()) &&
          into->reply.size() <= most_reply_bytes(into->tag);
 }
@@ -64,7 +73,7 @@ Outcomes::Outcome Outcomes::outcome_of(const Client& client, uint64_t number) {
   const auto done = std::ranges::lower_bound(all, number, {}, &Done::number);
   if (done->number != number) return {};
   return {done->has_reply ? Found::kReply : Found::kForgotten, done->seq, done->reply,
-          client.key.user};
+          client.key.user, done->quotes};
 }
 
 // In a pipeline, the client is the one that wrote last.
@@ -111,10 +120,54 @@ std::vector<WriteTag> Outcomes::replies_up_to(Seq seq) const {
   for (const Client& client : clients_) {
     if (client.key.user == WriteTag::kNoUser) continue;
     for (const Done& done : client.done.all()) {
-      if (done.seq <= seq && done.reply.size() >= kLeastBytes) tags.push_back(client.tag(done));
+      if (done.seq <= seq && done.size >= kLeastBytes) tags.push_back(client.tag(done));
     }
   }
   return tags;
+}
+
+uint64_t Outcomes::quoted_id(DbId db, std::string_view key) { return hash_of(key, 0) + db; }
+
+std::vector<Remembered> Outcomes::quoting(std::optional<uint64_t> id) const {
+  std::vector<Remembered> all;
+  for (auto at = quoted_.lower_bound({id.value_or(0), {}, 0}); at != quoted_.end(); ++at) {
+    const auto& [its_id, key, number] = *at;
+    if (id && its_id != id) break;
+    const Client& client = *client_of(key);
+    const Done& done = *std::ranges::lower_bound(client.done.all(), number, {}, &Done::number);
+    HF_ASSERT(done.number == number && done.quotes);
+    all.push_back(client.remembered(done));
+  }
+  return all;
+}
+
+// Returns the size of the reply as it was sent.
+uint32_t Outcomes::add_quotes(const Key& key, const Done& done) {
+  const std::optional<QuotingReply> reply = QuotingReply::decode(done.reply);
+  HF_ASSERT(reply.has_value());
+  for (const auto& [text, quote] : reply->pieces) {
+    quoted_.emplace(quoted_id(quote.db, quote.key), key, done.number);
+  }
+  quoted_bytes_ += reply->size - done.reply.size();
+  return static_cast<uint32_t>(reply->size);
+}
+
+void Outcomes::remove_quotes(const Key& key, Done& done) {
+  const std::optional<QuotingReply> reply = QuotingReply::decode(done.reply);
+  HF_ASSERT(done.quotes && reply.has_value());
+  for (const auto& [text, quote] : reply->pieces) {
+    quoted_.erase({quoted_id(quote.db, quote.key), key, done.number});
+  }
+  quoted_bytes_ -= done.size - done.reply.size();
+  done.quotes = false;
+}
+
+// Spells out the reply of a known write, if that still quotes.
+void Outcomes::amend(const Key& key, const Remembered& remembered) {
+  Done* done = done_of(key, remembered.tag.number).second;
+  if (done == nullptr || !done->quotes || remembered.reply.size() != done->size) return;
+  remove_quotes(key, *done);
+  done->reply = remembered.reply;
 }
 
 void Outcomes::note(const Remembered& remembered, Seq seq) {
@@ -123,6 +176,7 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   const size_t steps = bytes_ / kOutcomesStepBytes;
   const Key key{tag.gateway, tag.sender(), tag.user};
   if (!remembered.has_reply && drop_reply(key, tag.number)) return;  // O5
+  if (remembered.amends) return amend(key, remembered);
   if (clients_.empty() || clients_.back().key != key) {
     auto [at, is_new] = by_key_.try_emplace(key);
     if (is_new) {
@@ -138,13 +192,17 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   size_t place = all.size();
   while (place > 0 && all[place - 1].number >= tag.number) --place;
   const bool known = place < all.size() && all[place].number == tag.number;
+  if (known && !remembered.quotes) amend(key, remembered);  // A second move has brought it.
   if (!known && tag.number >= client.first) {
     const bool keeps = remembered.has_reply && client.bytes < kMaxClientBytes;
-    Done done{tag.number, seq, keeps, keeps ? std::string(remembered.reply) : std::string()};
-    if (done.reply.size() > Remembered::kMaxReplyBytes) {
+    Done done{tag.number, seq,
+              keeps,      keeps && remembered.quotes,
+              0,          keeps ? std::string(remembered.reply) : std::string()};
+    done.size = done.quotes ? add_quotes(key, done) : static_cast<uint32_t>(done.reply.size());
+    if (done.size > Remembered::kMaxReplyBytes) {
       done.long_place = ++last_long_place_;
       long_.emplace(done.long_place, std::pair(key, tag.number));
-      long_bytes_ += done.reply.size();
+      long_bytes_ += done.size;
     }
     if (place == all.size()) client.session = tag.session;
     bytes_ += done.short_bytes();
@@ -165,26 +223,34 @@ void Outcomes::keep_long_within(size_t bytes) {
   }
 }
 
-// Returns whether the write is known.
-bool Outcomes::drop_reply(const Key& key, uint64_t number) {
+// Both are null if the write is not known.
+std::pair<Outcomes::Client*, Outcomes::Done*> Outcomes::done_of(const Key& key, uint64_t number) {
   const auto found = by_key_.find(key);
-  if (found == by_key_.end()) return false;
+  if (found == by_key_.end()) return {};
   const auto all = found->second->done.all();
   const auto done = std::ranges::lower_bound(all, number, {}, &Done::number);
-  if (done == all.end() || done->number != number) return false;
-  drop_reply(*found->second, *done);
-  return true;
+  if (done == all.end() || done->number != number) return {};
+  return {&*found->second, &*done};
+}
+
+// Returns whether the write is known.
+bool Outcomes::drop_reply(const Key& key, uint64_t number) {
+  const auto [client, done] = done_of(key, number);
+  if (done != nullptr) drop_reply(*client, *done);
+  return done != nullptr;
 }
 
 void Outcomes::drop_reply(Client& client, Done& done) {
+  if (done.quotes) remove_quotes(client.key, done);
   if (done.long_place != 0) {
     HF_ASSERT(long_.erase(std::exchange(done.long_place, 0)) == 1);
-    long_bytes_ -= done.reply.size();
+    long_bytes_ -= done.size;
   } else {
-    bytes_ -= done.reply.size();
-    client.bytes -= done.reply.size();
+    bytes_ -= done.size;
+    client.bytes -= done.size;
   }
   done.has_reply = false;
+  done.size = 0;
   std::string().swap(done.reply);
 }
 

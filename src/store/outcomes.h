@@ -17,6 +17,8 @@
 //     dropped, but never the fact that its write was done.
 //     Any reply is dropped in that way when its outcome is noted again without it.
 // O6  The clients of one series count as one, so that short connections leave nothing behind.
+// O7  A reply that quotes values (store/effects/quotes.h) counts in all bounds as if it were
+//     spelled out. So they also bound what one entry may have to spell out.
 //
 // Threads: the keyspace's.
 #pragma once
@@ -26,10 +28,14 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/types.h"
@@ -80,7 +86,10 @@ struct Remembered {
 
   WriteTag tag;
   bool has_reply = false;
-  std::string_view reply;  // as it was sent
+  std::string_view reply = {};  // as it was sent, unless it `quotes`
+  // These need store format 5, and a user.
+  bool quotes = false;  // The reply is a QuotingReply.
+  bool amends = false;  // It only spells out or drops the reply of an earlier entry.
 
   void encode(std::string* out) const;
   std::string encode() const {
@@ -109,6 +118,7 @@ class Outcomes {
     Seq seq = 0;             // the entry that did it; 0: long ago
     std::string_view reply;  // until the next change
     uint64_t user = WriteTag::kNoUser;
+    bool quotes = false;  // The reply is a QuotingReply.
   };
 
   // Looks among the outcomes of the tag's user, and then among those without a user.
@@ -121,6 +131,12 @@ class Outcomes {
   // because older versions do not drop replies.
   std::vector<WriteTag> replies_up_to(Seq seq) const;
 
+  bool has_quotes() const { return !quoted_.empty(); }
+  // Different keys may have the same id. That only spells out a reply in vain.
+  static uint64_t quoted_id(DbId db, std::string_view key);
+  // Returns the outcomes whose replies quote that key, or any key. One may be listed repeatedly.
+  std::vector<Remembered> quoting(std::optional<uint64_t> id) const;
+
   struct Newest {
     uint64_t number = 0;  // 0: the client is not known
     std::string_view reply;
@@ -132,7 +148,9 @@ class Outcomes {
   Seq newest() const { return newest_; }
   size_t clients() const { return clients_.size(); }
   size_t bytes() const { return bytes_ + long_bytes_; }  // as the bounds count them
-  size_t memory() const { return bytes() - clients() * (kClientBytes - kClientMemory); }
+  size_t memory() const {
+    return bytes() - quoted_bytes_ - clients() * (kClientBytes - kClientMemory);
+  }
 
   // In a checkpoint: effects' values, of the client first that wrote longest ago.
   template <typename Visit>
@@ -144,7 +162,7 @@ class Outcomes {
  private:
   struct Key {
     uint64_t gateway, sender, user;
-    bool operator==(const Key&) const = default;
+    auto operator<=>(const Key&) const = default;
   };
   struct HashKey {
     size_t operator()(const Key& key) const {
@@ -155,10 +173,12 @@ class Outcomes {
     uint64_t number;
     Seq seq;
     bool has_reply;
+    bool quotes;
+    uint32_t size;  // of the reply as it was sent
     std::string reply;
     uint64_t long_place = 0;  // in long_; 0: the reply is short
 
-    size_t short_bytes() const { return kDoneBytes + (long_place == 0 ? reply.size() : 0); }
+    size_t short_bytes() const { return kDoneBytes + (long_place == 0 ? size : 0); }
   };
   // A queue that is sorted by number. Most have one element, for which a deque takes 600 bytes.
   class DoneQueue {
@@ -182,6 +202,9 @@ class Outcomes {
     WriteTag tag(const Done& of) const {
       return {key.gateway, session, of.number, first, key.user};
     }
+    Remembered remembered(const Done& of) const {
+      return {tag(of), of.has_reply, of.reply, of.quotes};
+    }
   };
   using Clients = std::list<Client>;
   // What a client counts for in the bounds, and about what it takes, without its writes.
@@ -191,6 +214,10 @@ class Outcomes {
   static Outcome outcome_of(const Client& client, uint64_t number);
   const Client* client_of(const Key& key) const;
   bool is_kept(const Key& key) const;
+  std::pair<Client*, Done*> done_of(const Key& key, uint64_t number);
+  void amend(const Key& key, const Remembered& remembered);
+  uint32_t add_quotes(const Key& key, const Done& done);
+  void remove_quotes(const Key& key, Done& done);
   bool drop_reply(const Key& key, uint64_t number);
   void forget_below(Client& client, uint64_t first);
   void keep_within(size_t bytes);
@@ -201,16 +228,16 @@ class Outcomes {
   std::unordered_map<Key, Clients::iterator, HashKey> by_key_;
   std::map<uint64_t, std::pair<Key, uint64_t>> long_;  // the clients and numbers, oldest first
   uint64_t last_long_place_ = 0;
+  std::set<std::tuple<uint64_t, Key, uint64_t>> quoted_;  // quoted_id(), client and number
   size_t bytes_ = 0, long_bytes_ = 0;
+  size_t quoted_bytes_ = 0;  // They are counted above, but take no memory here.
   Seq newest_ = 0;
 };
 
 template <typename Visit>
 void Outcomes::visit(const Visit& visit) const {
   for (const Client& client : clients_) {
-    for (const Done& done : client.done.all()) {
-      visit(Remembered{client.tag(done), done.has_reply, done.reply});
-    }
+    for (const Done& done : client.done.all()) visit(client.remembered(done));
   }
 }
 

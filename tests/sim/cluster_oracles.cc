@@ -115,6 +115,7 @@ void ClusterWorld::compare_contents(const ClusterNode& node, Shard& shard) {
   } catch (const ValueUnreadable&) {
     return;  // it is being repaired
   }
+  look_at_quotes(node, shard.keyspace());
   const auto [known, fresh] = seen_[shard.id()].contents.try_emplace(seq);
   if (fresh) {
     known->second = {node.host(), std::move(hashes)};
@@ -129,6 +130,20 @@ void ClusterWorld::compare_contents(const ClusterNode& node, Shard& shard) {
   }
   const std::string wrong = unsound(shard.keyspace());
   if (!wrong.empty()) throw Violation("C3: " + node.host() + " is wrong about " + wrong);
+}
+
+// C37. C1 cannot find this, because a gateway closes the client whose reply is lost.
+void ClusterWorld::look_at_quotes(const ClusterNode& node, Keyspace& keyspace) {
+  const Holdings& holdings = keyspace.catalog().holdings();
+  for (const Remembered& each : keyspace.catalog().outcomes().quoting(std::nullopt)) {
+    const Quote quote = QuotingReply::decode(each.reply).value().pieces.front().quote;
+    const SlotId slot = owning_slot(quote.db, slot_of(quote.key));
+    if (holdings.known && (!holdings.has(slot) || keyspace.hides(slot))) continue;
+    mark("replies that quote");
+    if (QuotedValues(keyspace).spell_out(each.reply)) continue;
+    throw Violation("C37: " + node.host() + " has lost a reply that quotes " +
+                    std::string(quote.key));
+  }
 }
 
 // C36. C1 finds this only if a failover parts the two entries, and the chunk cannot be repeated.

@@ -48,6 +48,7 @@
 //   C27 in the end no node has a lock, a pledge or a decision of a cross-shard transaction
 //   C33 a deposed primary does not restart its node
 //   C36 an entry that brings keys of a move also says how far the move has come (M5)
+//   C37 a stored reply that quotes values can be spelled out wherever its slot is (Q2)
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -265,6 +266,7 @@ class ClusterWorld {
   void look_at(const ClusterNode& node, Shard& shard);
   void look_at_log(const ClusterNode& node, Shard& shard, const ReplicaCore& core);
   void compare_contents(const ClusterNode& node, Shard& shard);
+  void look_at_quotes(const ClusterNode& node, Keyspace& keyspace);
   void watch_checkpoints(const ClusterNode& node, const Shard& shard);
   void look_at_map();
   static void look_at_chunks(Shard& shard, const Bytes& entries);

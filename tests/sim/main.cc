@@ -140,6 +140,7 @@ const std::vector<std::string> kMarks = {
     "refused: the device is full",
     "renames without their value",
     "replies held for a commit",
+    "replies that quote",
     "resets",
     "resets of clients",
     "slow disks",

@@ -7,6 +7,7 @@
 
 #include "base/sha.h"
 #include "engine/engine.h"
+#include "store/effects/quotes.h"
 #include "store/key.h"
 #include "tests/sim/violation.h"
 #include "tests/support/history/linearizable.h"
@@ -288,14 +289,19 @@ Asked Workload::read_whole(uint32_t client, const Object& object) {
     case ObjectKind::kList:
       return ask(client, object, OpKind::kLrange, 0, {"LRANGE", key, "0", "-1"});
     default:
-      return ask(client, object, OpKind::kGet, 0, {"GET", key});
+      // A gateway numbers GETEX, because it may write.
+      const bool numbered = object.kind == ObjectKind::kRegister && connections_.contains(client) &&
+                            next_value_ % 3 == 0;
+      return ask(client, object, OpKind::kGet, 0, {numbered ? "GETEX" : "GET", key});
   }
 }
 
 Asked Workload::ask_register(uint32_t client, const Object& object) {
   const std::string& key = object.keys[0];
   const Value value = next_value_++;
-  const std::string text = std::to_string(value);
+  // Every other value is long enough to be quoted by a stored reply.
+  const std::string text =
+      std::to_string(value).append(value % 2 * QuotableKeys::kLeastValueBytes, ' ');
   switch (random_.below(8)) {
     case 0:
       return ask(client, object, OpKind::kSetNx, value, {"SETNX", key, text});

@@ -66,7 +66,9 @@ Status WhySearch::look_at(Seq from, Seq to) {
     std::string number;
     bool unnumbered = false;  // a write's number follows its effects, and writes may share an entry
     damaged = read_effects(entry, c_.keyspace(), [&](const Effect& effect) {
-      if (effect.type == EffectType::kRemember && std::exchange(unnumbered, false)) {
+      if (Remembered of; effect.type == EffectType::kRemember &&
+                         Remembered::decode(effect.value, &of) && !of.amends &&
+                         std::exchange(unnumbered, false)) {
         number = effect_text(effect);
       }
       if (!concerns(effect, c_.db(), key_)) return;

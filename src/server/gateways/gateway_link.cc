@@ -70,10 +70,28 @@ Outcomes::Outcome stored_outcome(const CommandContext& c, Shard& shard, const Wr
   return outcome;
 }
 
+// Shortens the reply at the end of `value`, if it has large values that the command has read.
+void quote_values(const CommandContext& c, const Route& route, const WriteTag& tag,
+                  size_t reply_bytes, std::string& value) {
+  if (!c.origin.quotable.is_on() || tag.user == WriteTag::kNoUser ||
+      !route.shard->engine().info().allows(StoreFormat::kOf03)) {
+    return;
+  }
+  // A retry follows its slot, so the values must move with that.
+  std::optional<SlotId> slot;
+  if (c.server.shards().in_cluster()) slot = static_cast<SlotId>(route.slot);
+  const std::string_view reply = std::string_view(value).substr(value.size() - reply_bytes);
+  const auto quoting = c.origin.quotable.quote(reply, route.shard->keyspace(), slot);
+  if (!quoting) return;
+  value.clear();
+  Remembered{.tag = tag, .has_reply = true, .reply = *quoting, .quotes = true}.encode(&value);
+}
+
 // That the write was carried out, and what it answered: the output from `reply_start` on.
-// `value` is an empty string to work in.
-void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_start,
-              std::string& value) {
+// `value` is an empty string to work in. `ran` is null if no command has made the reply.
+void remember(const Route& route, const CommandContext* ran, WriteTag tag, const Output& output,
+              uint64_t reply_start, std::string& value) {
+  Shard& shard = *route.shard;
   HF_ASSERT(tag.user != WriteTag::kNoLogin && tag.gateway != WriteTag::kFollower);
   if (!stores_users(shard)) tag.user = WriteTag::kNoUser;
   // A change is never logged without its number, whatever has happened since it was admitted.
@@ -83,6 +101,9 @@ void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_s
   const Remembered remembered{tag, size <= Remembered::most_reply_bytes(tag), {}};
   remembered.encode(&value);
   if (remembered.has_reply) output.copy_from(reply_start, &value);  // The reply is its last part.
+  if (remembered.has_reply && size > QuotableKeys::kLeastValueBytes && ran != nullptr) {
+    quote_values(*ran, route, tag, size, value);
+  }
   shard.emit(Effect::remember(value));
 }
 
@@ -124,6 +145,7 @@ bool GatewayLink::is_first_run(CommandContext& context, const Route& route,
   const bool looks_up =
       session_.request.over_shards == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
   if (looks_up && answer_again(context, route, number)) return false;
+  session_.quotable.begin();
   Session* const waiting =
       context.command.has(kBlocking) ? server_.blocked_keys().numbered(number) : nullptr;
   if (waiting == nullptr || waiting == &session_) return true;
@@ -145,9 +167,18 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
     return true;
   }
   if (route.shard == nullptr) return false;
-  const Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
+  Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
   if (session_.in_multi) session_.discard_transaction();
+  std::optional<std::string> spelled_out;
+  if (outcome.found == Outcomes::Found::kReply && outcome.quotes) {
+    spelled_out = QuotedValues(route.shard->keyspace()).spell_out(outcome.reply);
+    if (spelled_out) {
+      outcome.reply = *spelled_out;
+    } else {
+      outcome.found = Outcomes::Found::kForgotten;
+    }
+  }
   const uint64_t start = session_.output.position();
   if (outcome.found == Outcomes::Found::kReply) {
     session_.output.append(outcome.reply);
@@ -166,14 +197,15 @@ void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
   if (session_.in_multi) {  // It was MULTI, and the number is that of EXEC.
     session_.request.number = number;
   } else if (session_.request.guards) {
-    return;
+    return session_.quotable.end();
   } else if (session_.key_wait() != nullptr && context.waits()) {
     server_.blocked_keys().set_number(session_, *session_.key_wait(), number);
   } else if (route.shard != nullptr) {
     WriteTag stored = number;
     if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
-    remember(*route.shard, stored, session_.output, reply_start, context.operands());
+    remember(route, &context, stored, session_.output, reply_start, context.operands());
   }
+  session_.quotable.end();
 }
 
 bool GatewayLink::is_worth_remembering(CommandContext& context, const WriteTag& number,
@@ -193,7 +225,7 @@ void GatewayLink::remember_timeout(uint64_t reply_start) {
   const bool own = !wait.shard.has_emitted();
   if (own) wait.shard.begin_command(server_.clock().wall_ms());
   std::string value;  // The command that has ended the wait may be using the executor's.
-  remember(wait.shard, wait.tag, session_.output, reply_start, value);
+  remember({&wait.shard}, nullptr, wait.tag, session_.output, reply_start, value);
   if (own) wait.shard.end_own_command(wait.command.spec.name);
 }
 

@@ -104,6 +104,7 @@ uint8_t version_for(const Effect& effect) {
       Remembered of;
       const bool has_user =
           Remembered::decode(effect.value, &of) && of.tag.user != WriteTag::kNoUser;
+      if (of.quotes || of.amends) return kEntryVersionDistinct;
       return has_user ? kEntryVersionUsers : kEntryVersionRemembers;
     }
     case EffectType::kHold:

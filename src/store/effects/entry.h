@@ -34,7 +34,8 @@ inline constexpr uint8_t kEntryVersionDocuments = 7;
 inline constexpr uint8_t kEntryVersionTransactions = 8;
 // An entry has this version if one of its outcomes belongs to a user, or if it has a rename.
 inline constexpr uint8_t kEntryVersionUsers = 9;
-// An entry has this version if it has an effect of type kCountDistinct.
+// An entry has this version if it has an effect of type kCountDistinct, or an outcome that quotes
+// or amends.
 inline constexpr uint8_t kEntryVersionDistinct = 10;
 
 enum class EntryKind : uint8_t {

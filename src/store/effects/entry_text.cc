@@ -131,8 +131,8 @@ std::string effect_text(const Effect& effect) {
   if (effect.type == EffectType::kRename) return text + " from " + quoted(effect.value, kMostKey);
   if (Remembered of;
       effect.type == EffectType::kRemember && Remembered::decode(effect.value, &of)) {
-    return text + " write " + std::to_string(of.tag.number) + " of client " +
-           std::to_string(of.tag.client()) + " of gateway " + hex16(of.tag.gateway);
+    return text + (of.amends ? " the reply of write " : " write ") + std::to_string(of.tag.number) +
+           " of client " + std::to_string(of.tag.client()) + " of gateway " + hex16(of.tag.gateway);
   }
   if (Holdings holdings;
       effect.type == EffectType::kHold && Holdings::decode(effect.value, &holdings)) {
