@@ -6,20 +6,12 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/net/write_rest.h"
-#include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {
 
 constexpr std::string_view kAskingFirst = "*1\r\n$6\r\nASKING\r\n";
-
-// A gateway inside a server shares that server's password, unless it has a user of its own.
-const std::string& password_at_nodes(const Options& options) {
-  const bool shares = options.mode != Mode::kGateway && options.gateway_user.empty();
-  return shares ? options.resp_password : options.gateway_password;
-}
 
 Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::string& address) {
   // A single server has no other node, and its address may belong to another program by now.
@@ -60,15 +52,7 @@ Backend::~Backend() {
   }
 }
 
-// Commands are queued before the greeting is answered. They must name their clients, or the node
-// would let them hold up all others. So a shared connection goes by what its siblings were told.
 void Backend::connect() {
-  const auto vouches = [this](const Backend* other) {
-    return other->connected() && other->has_features_ && other->address_ == address_;
-  };
-  if (options_.shared && !has_features_ && !was_refused_features_) {
-    has_features_ = std::ranges::any_of(context_.backends, vouches);
-  }
   since_ns_ = context_.reactor.clock().mono_ns();
   std::unique_ptr<Conn> own =
       context_.connect_own_node ? context_.connect_own_node(address_) : nullptr;
@@ -76,7 +60,7 @@ void Backend::connect() {
   Result<std::unique_ptr<Conn>> conn = is_in_memory_ ? Result<std::unique_ptr<Conn>>(std::move(own))
                                                      : connect_to(context_, address_);
   state_ = State::kConnecting;
-  greeting_sent_ = 0;
+  greeting_.reset();
   if (!conn.ok()) {
     // Never inside send(): the caller has not linked the call yet.
     since_ns_ -= 2 * kConnectNs;
@@ -87,43 +71,9 @@ void Backend::connect() {
   conn_->set_keepalive(kKeepaliveS);
 }
 
-// The users and passwords to try, in order. The key stands in only for the password of a shared
-// user, which the gateway has checked itself. A node that was cut off may not have the key yet.
-std::vector<Backend::Credentials> Backend::logins() const {
-  using Login = BackendOptions::Login;
-  const Options& own = context_.options;
-  if (options_.login == Login::kNone) return {{}};
-  const bool of_client = options_.login == Login::kClient;
-  const std::string_view user = of_client ? options_.user : own.gateway_user;
-  const std::string_view name = user.empty() ? "default" : user;
-  std::vector<Credentials> all;
-  if (const SharedState* shared = context_.shared; shared != nullptr && !shared->key.empty()) {
-    if (options_.login == Login::kItself) {
-      all.emplace_back(kGatewayName, shared->key);
-    } else if (shared->users.contains(name)) {
-      all.emplace_back(name, shared->key);
-    }
-  }
-  if (!of_client) {
-    for (const std::string& learned : context_.learned_passwords) all.emplace_back(name, learned);
-  }
-  all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
-  if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
-    all.emplace_back(user, own.resp_previous_password);
-  }
-  return all;
-}
-
-// Passwords are learned and forgotten between two tries, so a place in the list would not do.
-std::optional<Backend::Credentials> Backend::untried_login() const {
-  for (Credentials& login : logins()) {
-    if (std::ranges::find(tried_, login) == tried_.end()) return std::move(login);
-  }
-  return std::nullopt;
-}
-
 bool Backend::may_try_other_login() const {
-  return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") && untried_login();
+  return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") &&
+         greeting_.has_other_login();
 }
 
 void Backend::ask(std::string_view bytes, Done done, bool blocks) {
@@ -172,23 +122,15 @@ void Backend::probe() {
 }
 
 void Backend::meet_again() {
-  if (!connected() || !knows_meet_ || first_ != nullptr) return;
-  ask(context_.deployment.request(nonce_), [this](std::string_view reply) {
-    if (reply.starts_with('+')) context_.deployment.meet(address_, nonce_, reply);
+  if (!connected() || !greeting_.knows_meet() || first_ != nullptr) return;
+  ask(context_.deployment.request(greeting_.nonce()), [this](std::string_view reply) {
+    if (reply.starts_with('+')) context_.deployment.meet(address_, greeting_.nonce(), reply);
   });
 }
 
 void Backend::change_protocol(int protocol) {
   options_.protocol = protocol;
   if (!closed()) ask(encode_command({"HELLO", std::to_string(protocol)}), {});
-}
-
-std::string_view Backend::client_id() const {
-  constexpr std::string_view kField = "$2\r\nid\r\n:";
-  const size_t at = greeted_with_.find(kField);
-  if (!connected() || at == std::string::npos) return {};
-  const std::string_view rest = std::string_view(greeted_with_).substr(at + kField.size());
-  return rest.substr(0, rest.find('\r'));
 }
 
 // A node that was too busy for a script gets it again with the next command that names it.
@@ -244,7 +186,9 @@ void Backend::name_owner(uint64_t owner) {
   owner_ = owner;
   constexpr std::string_view kFor = "*3\r\n$7\r\nGATEWAY\r\n$3\r\nFOR\r\n";
   char command[kFor.size() + kNumberWordBytes];
-  queue_.append({command, put_number_word(std::ranges::copy(kFor, command).out, owner)});
+  WireBytes name =
+      queue_.append({command, put_number_word(std::ranges::copy(kFor, command).out, owner)});
+  if (!connected()) early_names_.push_back(std::move(name));
 }
 
 void Backend::send_plain(std::string_view bytes) {
@@ -284,7 +228,7 @@ void Backend::flush() {
 void Backend::on_writable() {
   if (state_ == State::kConnecting) {
     state_ = State::kGreeting;
-    write_greeting();
+    greeting_.write();
   }
   if (state_ == State::kGreeting) {
     send_greeting();
@@ -293,43 +237,9 @@ void Backend::on_writable() {
   }
 }
 
-void Backend::write_greeting() {
-  greeting_.clear();
-  greetings_.clear();
-  const auto add = [this](const std::vector<std::string_view>& words,
-                          Greeting kind = Greeting::kRequired) {
-    append_command(&greeting_, words);
-    greetings_.insert(greetings_.begin(), kind);
-  };
-  greeted_with_.clear();
-  const auto& [user, password] = tried_.emplace_back(untried_login().value_or(logins().back()));
-  const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
-  // HELLO names the connection because, unlike CLIENT SETNAME, it is allowed to every user. Its
-  // answer also shows that a node is there, and not just a proxy that took the connection.
-  if (logs_in && options_.protocol == 3) {
-    add({"HELLO", "3", "AUTH", user.empty() ? "default" : std::string_view(user), password,
-         "SETNAME", kGatewayName});
-  } else if (options_.protocol == 3) {
-    add({"HELLO", "3", "SETNAME", kGatewayName});
-  } else {
-    if (logs_in) add(auth_command(user, password));
-    // This fails before a login, and before Redis 6.
-    add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
-  }
-  if (context_.holdfast || has_features_) add({"GATEWAY", "FEATURES"}, Greeting::kFeatures);
-  if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
-  if (options_.reads_replicas) add({"GATEWAY", "READS"}, Greeting::kOptional);
-  nonce_ = std::to_string(++context_.nonce);
-  greeting_ += context_.deployment.request(nonce_);
-  greetings_.insert(greetings_.begin(), Greeting::kMeet);
-  if (!options_.setup.empty()) greetings_.insert(greetings_.begin(), Greeting::kRequired);
-  greeting_ += options_.setup;
-}
-
 void Backend::send_greeting() {
-  if (!write_rest(*conn_, greeting_, &greeting_sent_))
-    return close("the node closed the connection");
-  const bool full = greeting_sent_ < greeting_.size();
+  if (!greeting_.send(*conn_)) return close("the node closed the connection");
+  const bool full = !greeting_.is_sent();
   if (full != write_wanted_) {
     write_wanted_ = full;
     conn_->want_write(full);
@@ -338,7 +248,11 @@ void Backend::send_greeting() {
 
 void Backend::greeted() {
   state_ = State::kReady;
-  tried_.clear();
+  greeting_.forget_logins();
+  // A node without the features would answer GATEWAY FOR with an error, but skips empty lines.
+  for (WireBytes& name : std::exchange(early_names_, {})) {
+    if (!greeting_.has_features()) name.fill('\n');
+  }
   since_ns_ = context_.reactor.clock().mono_ns();
   not_before_ns_ = 0;
   suspected_ = false;
@@ -349,21 +263,9 @@ void Backend::greeted() {
 
 bool Backend::take_greeting(std::string_view piece, bool done) {
   const bool failed = framer_.kind() == '-';
-  if (failed && greetings_.back() == Greeting::kRequired) return take_refusal(piece, done);
-  if (options_.may_be_silent) greeted_with_.append(piece);
-  if (greetings_.back() == Greeting::kMeet && kept_.size() < kMaxErrorBytes) kept_.append(piece);
-  if (!done) return true;
-  if (greetings_.back() == Greeting::kMeet) {
-    knows_meet_ = !failed;
-    if (!context_.deployment.meet(address_, nonce_, std::exchange(kept_, {}))) return false;
-  }
-  if (greetings_.back() == Greeting::kFeatures) {
-    was_refused_features_ = failed;
-    if (failed && has_features_) return false;  // The queue has commands that the node lacks.
-    has_features_ = !failed;
-  }
-  greetings_.pop_back();
-  if (greetings_.empty()) greeted();
+  if (failed && greeting_.needs_success()) return take_refusal(piece, done);
+  if (!greeting_.take(piece, done, failed)) return false;
+  if (greeting_.is_answered()) greeted();
   return true;
 }
 
@@ -547,7 +449,7 @@ void Backend::close(std::string_view reason) {
     return connect();
   }
   if (first_ != nullptr && context_.on_break) context_.on_break();
-  tried_.clear();
+  greeting_.forget_logins();
   const bool was_ready = state_ == State::kReady;
   const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty()) ||
                     (!was_ready && !context_.deployment.refusal().empty());
@@ -559,7 +461,8 @@ void Backend::close(std::string_view reason) {
   }
   ++context_.stats.backend_breaks;
   scripts_.clear();
-  has_features_ = probing_ = false;
+  probing_ = false;
+  early_names_.clear();
   owner_.reset();
   resumed_ = 0;
   state_ = State::kClosed;

@@ -25,6 +25,7 @@
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "gateway/nodes/node_call.h"
+#include "gateway/nodes/node_greeting.h"
 #include "gateway/nodes/own_deployment.h"
 #include "gateway/nodes/wire_chunks.h"
 #include "options/options.h"
@@ -152,7 +153,7 @@ class Backend final : public ConnHandler, private ReplySink {
   // For the commands from now on.
   void change_protocol(int protocol);
   // The node's id of this connection; empty if it is not known.
-  std::string_view client_id() const;
+  std::string_view client_id() const { return connected() ? greeting_.client_id() : ""; }
   std::string local_host() const { return connected() ? conn_->local().host : std::string(); }
   // The connection calls nobody back from now on.
   void mute();
@@ -182,14 +183,16 @@ class Backend final : public ConnHandler, private ReplySink {
   int64_t heard_ns() const { return heard_ns_; }       // when its last bytes came
   bool is_in_memory() const { return is_in_memory_; }  // It goes to the node of this process.
   std::vector<uint64_t> throttled;                     // the clients that wait for relief
-  // The node knows GATEWAY FOR, LISTEN and the like. Until connected(), that is only expected.
-  bool has_features() const { return has_features_; }
-  bool knows_lone_writes() const { return has_features_ && knows_meet_ && connected(); }
-  // The node turns away what would wait on this connection.
-  bool turns_away() const { return has_features_ && options_.shared; }
+  // The node knows GATEWAY FOR, LISTEN and the like.
+  bool has_features() const { return connected() && greeting_.has_features(); }
+  bool knows_lone_writes() const { return has_features() && greeting_.knows_meet(); }
+  // The node turns away what would wait on this connection. Until connected(), any Holdfast may.
+  bool turns_away() const {
+    return options_.shared && (connected() ? greeting_.has_features() : context_.holdfast);
+  }
   bool connected() const { return state_ == State::kReady; }
   // The last attempt to connect has got as far as the other machine's listener.
-  bool was_reached() const { return greeting_sent_ > 0; }
+  bool was_reached() const { return greeting_.was_begun(); }
   bool closed() const { return state_ == State::kClosed; }
   // A command is there, and nothing has come back for so long.
   bool silent_for(int64_t ns, int64_t now_ns) const {
@@ -212,7 +215,6 @@ class Backend final : public ConnHandler, private ReplySink {
 
  private:
   enum class State : uint8_t { kClosed, kConnecting, kGreeting, kReady };
-  enum class Greeting : uint8_t { kRequired, kOptional, kFeatures, kMeet };
   static constexpr int64_t kConnectNs = 1'000'000'000;
   static constexpr int64_t kBackoffNs = 20'000'000;
   // A machine that vanishes closes no connection, and its node may return at a new address.
@@ -220,11 +222,7 @@ class Backend final : public ConnHandler, private ReplySink {
   static constexpr size_t kMaxErrorBytes = 64 * 1024;
   static constexpr size_t kReadsPerTurn = 4;
 
-  using Credentials = std::pair<std::string, std::string>;  // user and password
-
   void connect();
-  std::vector<Credentials> logins() const;
-  std::optional<Credentials> untried_login() const;
   bool may_try_other_login() const;
   void load_scripts(const NodeCall& call);
   void on_reply(NodeCall& call, std::string_view piece, bool done) override;
@@ -232,7 +230,6 @@ class Backend final : public ConnHandler, private ReplySink {
   void on_lost(NodeCall& call) override;
   void name_owner(uint64_t owner);
   void relieve();
-  void write_greeting();
   void send_greeting();
   void greeted();
   void flush_soon();
@@ -255,19 +252,12 @@ class Backend final : public ConnHandler, private ReplySink {
   int64_t since_ns_ = 0;  // of the state; in kReady: of the last bytes, or of the oldest call
   int64_t heard_ns_ = 0;
   int64_t not_before_ns_ = 0;
-  std::string greeting_;
-  size_t greeting_sent_ = 0;
-  std::vector<Greeting> greetings_;  // the answers that are still to come, the next one last
+  NodeGreeting greeting_{context_, options_, address_};
+  std::vector<WireBytes> early_names_;  // each GATEWAY FOR that is queued behind the greeting
   bool is_in_memory_ = false;
-  bool has_features_ = false;
-  bool was_refused_features_ = false;  // That happens to this one alone if it has no login.
-  bool knows_meet_ = false;
-  std::string nonce_;                     // of this connection's GATEWAY MEET
   std::optional<uint64_t> owner_;         // that the node was last told of
   uint64_t resumed_at_ = 0;               // the position behind the last GATEWAY RESUME
   uint64_t resumed_ = 0;                  // its client
-  std::vector<Credentials> tried_;        // The last is this connection's; the others were refused.
-  std::string greeted_with_;              // the node's answers to the greeting
   std::unordered_set<uint64_t> scripts_;  // the serials of those that were loaded over it
   std::deque<Done> asked_;                // see ask()
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not

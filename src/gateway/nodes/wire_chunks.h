@@ -7,6 +7,7 @@
 
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <span>
@@ -50,6 +51,8 @@ class WireBytes {
   }
   bool empty() const { return size_ == 0; }
   size_t size() const { return size_; }
+  // REQUIRES: none of the bytes has been sent.
+  void fill(char with) { std::fill_n(chunk_->data() + offset_, size_, with); }
   std::string_view view() const {
     return chunk_ == nullptr ? std::string_view()
                              : std::string_view(chunk_->data() + offset_, size_);

@@ -1,0 +1,120 @@
+// See node_greeting.h.
+#include "gateway/nodes/node_greeting.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/net/write_rest.h"
+#include "gateway/nodes/backend.h"
+#include "resp/front_client.h"
+#include "resp/protocol/append_command.h"
+
+namespace holdfast {
+namespace {
+
+// A gateway inside a server shares that server's password, unless it has a user of its own.
+const std::string& password_at_nodes(const Options& options) {
+  const bool shares = options.mode != Mode::kGateway && options.gateway_user.empty();
+  return shares ? options.resp_password : options.gateway_password;
+}
+
+}  // namespace
+
+// The users and passwords to try, in order. The key stands in only for the password of a shared
+// user, which the gateway has checked itself. A node that was cut off may not have the key yet.
+std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
+  using Login = BackendOptions::Login;
+  const Options& own = context_.options;
+  if (options_.login == Login::kNone) return {{}};
+  const bool of_client = options_.login == Login::kClient;
+  const std::string_view user = of_client ? options_.user : own.gateway_user;
+  const std::string_view name = user.empty() ? "default" : user;
+  std::vector<Credentials> all;
+  if (const SharedState* shared = context_.shared; shared != nullptr && !shared->key.empty()) {
+    if (options_.login == Login::kItself) {
+      all.emplace_back(kGatewayName, shared->key);
+    } else if (shared->users.contains(name)) {
+      all.emplace_back(name, shared->key);
+    }
+  }
+  if (!of_client) {
+    for (const std::string& learned : context_.learned_passwords) all.emplace_back(name, learned);
+  }
+  all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
+  if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
+    all.emplace_back(user, own.resp_previous_password);
+  }
+  return all;
+}
+
+// Passwords are learned and forgotten between two tries, so a place in the list would not do.
+std::optional<NodeGreeting::Credentials> NodeGreeting::untried_login() const {
+  for (Credentials& login : logins()) {
+    if (std::ranges::find(tried_, login) == tried_.end()) return std::move(login);
+  }
+  return std::nullopt;
+}
+
+void NodeGreeting::reset() {
+  bytes_.clear();
+  sent_ = 0;
+  steps_.clear();
+  answers_.clear();
+  identity_.clear();
+  has_features_ = knows_meet_ = false;
+}
+
+void NodeGreeting::write() {
+  const auto add = [this](const std::vector<std::string_view>& words, Step kind = Step::kRequired) {
+    append_command(&bytes_, words);
+    steps_.insert(steps_.begin(), kind);
+  };
+  const auto& [user, password] = tried_.emplace_back(untried_login().value_or(logins().back()));
+  const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
+  // HELLO names the connection because, unlike CLIENT SETNAME, it is allowed to every user. Its
+  // answer also shows that a node is there, and not just a proxy that took the connection.
+  if (logs_in && options_.protocol == 3) {
+    add({"HELLO", "3", "AUTH", user.empty() ? "default" : std::string_view(user), password,
+         "SETNAME", kGatewayName});
+  } else if (options_.protocol == 3) {
+    add({"HELLO", "3", "SETNAME", kGatewayName});
+  } else {
+    if (logs_in) add(auth_command(user, password));
+    // This fails before a login, and before Redis 6.
+    add({"HELLO", "2", "SETNAME", kGatewayName}, Step::kOptional);
+  }
+  if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Step::kFeatures);
+  if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
+  if (options_.reads_replicas) add({"GATEWAY", "READS"}, Step::kOptional);
+  nonce_ = std::to_string(++context_.nonce);
+  bytes_ += context_.deployment.request(nonce_);
+  steps_.insert(steps_.begin(), Step::kMeet);
+  if (!options_.setup.empty()) steps_.insert(steps_.begin(), Step::kRequired);
+  bytes_ += options_.setup;
+}
+
+bool NodeGreeting::send(Conn& conn) { return write_rest(conn, bytes_, &sent_); }
+
+bool NodeGreeting::take(std::string_view piece, bool done, bool failed) {
+  constexpr size_t kMaxIdentityBytes = 64 << 10;
+  HF_ASSERT(!is_answered());
+  const Step step = steps_.back();
+  if (options_.may_be_silent) answers_.append(piece);
+  if (step == Step::kMeet && identity_.size() < kMaxIdentityBytes) identity_.append(piece);
+  if (!done) return true;
+  steps_.pop_back();
+  if (step == Step::kFeatures) has_features_ = !failed;
+  if (step != Step::kMeet) return true;
+  knows_meet_ = !failed;
+  return context_.deployment.meet(address_, nonce_, std::exchange(identity_, {}));
+}
+
+std::string_view NodeGreeting::client_id() const {
+  constexpr std::string_view kField = "$2\r\nid\r\n:";
+  const size_t at = answers_.find(kField);
+  if (at == std::string::npos) return {};
+  const std::string_view rest = std::string_view(answers_).substr(at + kField.size());
+  return rest.substr(0, rest.find('\r'));
+}
+
+}  // namespace holdfast

@@ -1,0 +1,72 @@
+// NodeGreeting: what a Backend says first on each connection, and what it learns from the answers.
+// It logs in, chooses protocol and database, and asks for the node's features and identity.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/net/net.h"
+
+namespace holdfast {
+
+struct BackendContext;
+struct BackendOptions;
+
+class NodeGreeting {
+ public:
+  // All outlive the greeting.
+  NodeGreeting(BackendContext& context, const BackendOptions& options, const std::string& address)
+      : context_(context), options_(options), address_(address) {}
+
+  // Forgets the last connection, but not which logins it has tried.
+  void reset();
+  // Makes the greeting, with the first login that has not been tried.
+  void write();
+  // Sends as much of it as the connection takes. Returns false if that is closed.
+  bool send(Conn& conn);
+  bool was_begun() const { return sent_ > 0; }
+  bool is_sent() const { return sent_ == bytes_.size(); }
+
+  // An error in place of the next answer means that the node refuses the connection.
+  bool needs_success() const { return steps_.back() == Step::kRequired; }
+  // Takes a piece of the next answer. Returns false if the node is of another deployment.
+  bool take(std::string_view piece, bool done, bool failed);
+  bool is_answered() const { return steps_.empty(); }
+
+  bool has_other_login() const { return untried_login().has_value(); }
+  void forget_logins() { tried_.clear(); }
+
+  // These tell what the answers have shown so far.
+  bool has_features() const { return has_features_; }
+  bool knows_meet() const { return knows_meet_; }
+  std::string_view client_id() const;  // It is empty unless BackendOptions::may_be_silent is set.
+  const std::string& nonce() const { return nonce_; }  // of this connection's GATEWAY MEET
+
+ private:
+  enum class Step : uint8_t { kRequired, kOptional, kFeatures, kMeet };
+  using Credentials = std::pair<std::string, std::string>;  // user and password
+
+  std::vector<Credentials> logins() const;
+  std::optional<Credentials> untried_login() const;
+
+  BackendContext& context_;
+  const BackendOptions& options_;
+  const std::string& address_;
+  std::vector<Credentials> tried_;  // The last is this connection's; the others were refused.
+  std::string bytes_;
+  size_t sent_ = 0;
+  std::vector<Step> steps_;  // the answers that are still to come, the next one last
+  std::string answers_;
+  std::string identity_;  // the answer to GATEWAY MEET, while it comes
+  std::string nonce_;
+  bool has_features_ = false;
+  bool knows_meet_ = false;
+};
+
+}  // namespace holdfast
