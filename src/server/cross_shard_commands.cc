@@ -152,12 +152,16 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     const auto wake = [this] {
       if (block_reason_ == BlockReason::kShards) unblock();
     };
-    const bool shares = of_gateway() && !starts_over && !traced && !request.guards &&
-                        tracking == nullptr &&
+    const bool shares = of_gateway() && (!starts_over || spanning->group().is_impatient()) &&
+                        !traced && !request.guards && tracking == nullptr &&
                         server_.hooks().cluster_map()->allows(StoreFormat::kOf02);
     CrossShard& all = *server_.cross_shard();
-    const CrossShardRequest::Host host{all.home(*route.shard), shares ? &all.line() : nullptr,
-                                       server_.scripting(), server_.hooks(),
+    const CrossShardRequest::Host host{server_.reactor(),
+                                       all.home(*route.shard),
+                                       shares ? &all.line() : nullptr,
+                                       !starts_over,
+                                       server_.scripting(),
+                                       server_.hooks(),
                                        of_gateway() ? nullptr : &server_.shards()};
     spanning = nullptr;
     spanning =

@@ -69,6 +69,9 @@ class Transaction {
     return !commands_.empty() && commands_.back().command->full_name == "gateway|gathered";
   }
 
+  // Those requests are reads of different clients: GATEWAY GATHERED JOINT.
+  bool is_joint() const { return is_gathered() && commands_.back().argc > 2; }
+
   WatchList watches;    // the registry's
   std::string watcher;  // names the gateway's client that this session is for, if it is known
 

@@ -1,11 +1,12 @@
 """Requests over shards that many clients send at once travel together, and each fails alone."""
 import contextlib
+import select
 import signal
 
 import pytest
 
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import ReplyError, check, check_equal, info, main
+from fixtures.harness import ReplyError, check, check_equal, info, main, wait_for
 
 CLIENTS = 24
 
@@ -62,17 +63,21 @@ def joint_reads(cluster):
         return int(info(c)["gateway_joint_reads"])
 
 
+def figure(cluster, shard, name):
+    with cluster.client(cluster.primary(shard), 60) as c:
+        return int(info(c)[f"cross_shard_{name}"])
+
+
 def shared_requests(cluster):
-    with cluster.client(cluster.primary(1), 60) as c:
-        return int(info(c)["cross_shard_shared_requests"])
+    return figure(cluster, 1, "shared_requests")
 
 
-def until_it_grows(figure, cluster, one_round):
-    before = figure(cluster)
+def until_it_grows(count, cluster, one_round):
+    before = count(cluster)
 
     def has_grown():
         one_round()
-        return figure(cluster) >= before + 4
+        return count(cluster) >= before + 4
 
     check(any(has_grown() for _ in range(5000)), "the requests go one by one")
 
@@ -168,6 +173,28 @@ def test_a_silent_shard_fails_only_the_requests_that_need_it(command):
                              for n in range(0, CLIENTS, 2)])
             finally:
                 silent.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("command", ["MGET", "DEL"])
+def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
+    """The script runs until the bystanders have their replies."""
+    script = """#!lua flags=allow-cross-shard-keys
+        redis.call('set', '{a}held', 1)
+        while true do redis.call('get', '{a}held') end"""
+    with crowd(cluster) as clients, cluster.client("g1", 60) as holder, \
+            cluster.client("g1", 60) as admin:
+        holder.send("EVAL", script, 1, "{c}home")
+        wait_for("the lock", lambda: figure(cluster, 3, "locked_keys"))
+        try:
+            send_together(cluster, clients,
+                          lambda n: [(command, f"{{b}}{n}", "{a}held" if n % 3 == 2 else f"{{a}}{n}")])
+            for n, client in enumerate(clients):
+                if n % 3 != 2:
+                    check_equal(client.read(), [None, None] if command == "MGET" else 0)
+            check(not select.select([holder.socket], [], [], 0)[0], "the script has ended first")
+        finally:
+            admin("SCRIPT", "KILL")
+        last_reply(holder, 1)
 
 
 if __name__ == "__main__":

@@ -238,7 +238,7 @@ void ClusterWorld::make_clients_over_shards() {
   }
   const ClusterClient::Manner crowd{
       .think_ms = 200 + up_to(300), .pipeline = 1, .in_crowd = true, .door = Door::kMembersGateway};
-  for (int i = random_.one_in(2) ? 6 : 0; i > 0; --i) make_client(crowd, workloads_[0]);
+  for (int i = random_.one_in(2) ? 10 : 0; i > 0; --i) make_client(crowd, workloads_[0]);
 }
 
 void ClusterWorld::make_client(const ClusterClient::Manner& manner, Workload& workload) {

@@ -57,9 +57,9 @@ bool go_as_one_command(GatheredRequests requests) {
 }
 
 // Released nodes do not know GATEWAY GATHERED.
-Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, bool fails_fast) {
+Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, bool is_joint) {
   Question how{
-      .slot = static_cast<SlotId>(requests[0].slot), .apart = true, .fails_fast = fails_fast};
+      .slot = static_cast<SlotId>(requests[0].slot), .apart = true, .fails_fast = is_joint};
   for (const GatheredRequest& each : requests) {
     how.writes = how.writes || each.writes;
     how.runs_scripts = how.runs_scripts || each.is_script();
@@ -73,7 +73,8 @@ Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, 
   }
   if (!go_as_one_command(requests)) {
     if (requests.size() > 1 && session.nodes.topology.map().allows(StoreFormat::kOf02)) {
-      bytes += encode_command({"GATEWAY", "GATHERED"});
+      bytes += is_joint ? encode_command({"GATEWAY", "GATHERED", "JOINT"})
+                        : encode_command({"GATEWAY", "GATHERED"});
       ++commands;
     }
     bytes = encode_command({"MULTI"}) + bytes + encode_command({"EXEC"});

@@ -33,9 +33,10 @@ using GatheredRequests = std::span<const GatheredRequest>;
 
 // They need no MULTI: it is one script or command, or several MSETs.
 bool go_as_one_command(GatheredRequests requests);
-// Gives the home's reply to all. REQUIRES: commands that can be joined are all alike.
+// Gives the home's reply to all. `is_joint`: they are reads of several clients, which are refused
+// rather than kept waiting. REQUIRES: commands that can be joined are all alike.
 Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests,
-                            bool fails_fast = false);
+                            bool is_joint = false);
 // Calls `take` for each request with its part. An error, or the OK of MSETs, is for each.
 void cut_reply(GatheredRequests requests, std::string_view reply,
                const std::function<void(const GatheredRequest&, std::string_view)>& take);

@@ -57,11 +57,20 @@ namespace {
 constexpr size_t kMostJointKeys = 1024, kMostKeysOfJointRead = 128,
                  kMostBytesOfJointRead = 16 << 10;
 
+// A user with selectors may read the keys of two commands, but not all of them in one.
 bool may_send_transactions(GatewaySession& session) {
   const auto may_run = [&session](std::string_view name) {
     return session.user->check(*session.gateway.commands().find(name), {&name, 1}).allowed();
   };
-  return session.user->unrestricted() || (may_run("multi") && may_run("exec"));
+  return session.user->unrestricted() ||
+         (session.user->selectors().size() == 1 && may_run("multi") && may_run("exec"));
+}
+
+// A node that has all the keys answers without a transaction.
+bool needs_several_nodes(Topology& topology, const ClientRequest& request) {
+  const auto keys = request.args.subspan(1, request.args.size() - 1 - request.plan->tail);
+  const GatewayNode* const first = topology.owner(slot_of(keys[0]));
+  return std::ranges::any_of(keys, [&](auto key) { return topology.owner(slot_of(key)) != first; });
 }
 
 }  // namespace
@@ -70,7 +79,8 @@ bool may_read_jointly(GatewaySession& session, const ClientRequest& request) {
   return request.last && request.plan->route == CommandRoute::kSplit && !request.plan->writes &&
          request.args.size() <= kMostKeysOfJointRead &&
          request.raw.size() <= kMostBytesOfJointRead &&
-         session.nodes.topology.map().allows(StoreFormat::kOf02) && may_send_transactions(session);
+         session.nodes.topology.map().allows(StoreFormat::kOf03) &&
+         needs_several_nodes(session.nodes.topology, request) && may_send_transactions(session);
 }
 
 Async<> read_jointly(GatewaySession& session, ClientRequest& request) {
@@ -80,7 +90,7 @@ Async<> read_jointly(GatewaySession& session, ClientRequest& request) {
 }
 
 Async<> JointReads::read(GatewaySession& session, ClientRequest& request) {
-  constexpr int64_t kFewReads = 2;
+  constexpr int64_t kFewReads = 4;
   struct UnderWay {
     int64_t& count;
     ~UnderWay() { --count; }
@@ -105,10 +115,10 @@ Async<> JointReads::read(GatewaySession& session, ClientRequest& request) {
   co_await session.all_answered();
 }
 
-// The batch's own timers move it on, because its first client may leave at any moment.
+// The batch's own timers move it on, because its first client may leave, or its home may be silent.
 JointReads::BatchPtr JointReads::batch_for(const GatewaySession& session,
                                            const ClientRequest& request) {
-  constexpr int64_t kMostWaitMs = 1, kPatienceMs = 50;
+  constexpr int64_t kMostWaitMs = 1, kPatienceMs = 100;
   const auto found = std::ranges::find_if(open_, [&](const BatchPtr& each) {
     return each->login == &session.links.shared() && each->protocol == session.protocol() &&
            each->requests[0].command == request.command && each->keys < kMostJointKeys;

@@ -108,8 +108,9 @@ void take_reach(KeyReach reach, ClientRequest& request) {
   request.roams = !request.is_confined;
 }
 
-// False: its node is to be asked first. A question costs a round trip, so it is put only if the
-// function has to wait anyway, or if it has paid off before and a pipeline follows.
+// False: its node is to be asked first. A question waits for the client's earlier commands, so it
+// is put only if the function has to wait anyway, or if it has paid off before and begins a
+// pipeline.
 bool note_function(GatewaySession& session, ClientRequest& request) {
   request.roams = true;
   const int slot = slot_to_stay_in(session, request);
@@ -120,7 +121,7 @@ bool note_function(GatewaySession& session, ClientRequest& request) {
     return true;
   }
   return !session.delivery.has_other_slots(slot) &&
-         (request.last || !session.functions.was_narrow(name));
+         (request.last || !session.delivery.idle() || !session.functions.was_narrow(name));
 }
 
 }  // namespace

@@ -566,7 +566,7 @@ bool Delivery::may_retry_at_once() const {
 }
 
 void Delivery::give_up(NodeCall& call) {
-  ++nodes_.context.stats.given_up;
+  if (!call.fails_fast) ++nodes_.context.stats.given_up;
   // A redirect is nothing to a client that has no other place to go.
   if (call.refused != RefusalKind::kLater) {
     call.why = "TRYAGAIN The slot moved while this command was on its way";

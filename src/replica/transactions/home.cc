@@ -348,7 +348,7 @@ void Attempt::begin_anew() {
 void Attempt::take(Branch& branch, Tried& step) {
   if (step.outcome == Tried::kLocked) {
     ++home_.conflicts_;
-    return begin_anew();
+    return waits_ ? begin_anew() : fail(kWouldWait);
   }
   // A refusal counts too, because the calls might have been admitted one by one.
   const auto is_error = [](const CallResult& result) { return result.reply.starts_with('-'); };

@@ -28,6 +28,9 @@
 
 namespace holdfast {
 
+inline constexpr std::string_view kWouldWait =
+    "ERR these requests cannot go together, because one of them has to wait";
+
 class Attempt;
 
 class Home {
@@ -121,6 +124,8 @@ class Attempt {
   // `keeps`: whether the effects are to happen, if this was the last run.
   void end_run(bool keeps);
   void fail(std::string_view error);
+  // From now on, a key that is locked fails the attempt with kWouldWait.
+  void never_wait() { waits_ = false; }
   // If the other waits at the same home for a key that this one has waited for, this one wants the
   // other's keys too from now on. The owner must then end the other.
   bool take_over(const Attempt& other);
@@ -180,7 +185,7 @@ class Attempt {
   size_t lock_bytes_ = 0, result_bytes_ = 0;
   uint32_t conflicts_ = 0;
   std::optional<bool> keeps_;  // after the last run
-  bool defers_ = true, pledging_ = false;
+  bool waits_ = true, defers_ = true, pledging_ = false;
 };
 
 }  // namespace holdfast

@@ -122,7 +122,11 @@ void gateway_ready(CommandContext& c) {
 }
 
 void gateway_gathered(CommandContext& c) {
-  if (!lacks_login(c)) c.reply.ok();
+  if (lacks_login(c)) return;
+  if (c.args.size() > 3 || (c.args.size() == 3 && !equals_ignoring_case(c.args[2], "joint"))) {
+    return c.fail(errors::kSyntax);
+  }
+  c.reply.ok();
 }
 
 void ask_a_gateway(CommandContext& c) {
@@ -188,9 +192,8 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      "microseconds"),
     kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
                      "Says whether the node leads a shard that can commit."),
-    kClusterRows.row("gathered", 2, kOfLink & ~uint32_t{kNoMulti}, {}, gateway_gathered, "0.2.0",
-                     "O(1)",
-                     "Says that this transaction stands for several requests of a pipeline."),
+    kClusterRows.row("gathered", -2, kOfLink & ~uint32_t{kNoMulti}, {}, gateway_gathered, "0.2.0",
+                     "O(1)", "Says that this transaction stands for several requests.", "[JOINT]"),
     kClusterRows.row("join", 4, kBetweenGateways, {}, gateway_join, "0.5.0", "O(1)",
                      "Makes this connection the one by which a gateway hears of the others.",
                      "number proof"),

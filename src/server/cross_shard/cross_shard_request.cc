@@ -109,12 +109,14 @@ CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
       spare_(spare_for_replies(c.executor, host.node)),
       db_(first_db_) {
   const bool watches = queue != nullptr && (queue->checks_watch() || !queue->watches.empty());
-  RequestGroup::Line* const line = watches || rolls_back ? nullptr : host.line;
-  if (const auto kind = line == nullptr ? std::nullopt : as_short(c, queue)) {
+  const bool is_joint = queue != nullptr && queue->is_joint();
+  RequestGroup::Line* const line = watches || rolls_back || is_joint ? nullptr : host.line;
+  if (const auto kind = line != nullptr && host.gathers ? as_short(c, queue) : std::nullopt) {
     group_ = RequestGroup::gather(host.home, *line, *this, *kind);
     if (group_ != nullptr) return;
   }
   group_ = std::make_shared<RequestGroup>(host.home, line, *this, declared_keys(c, queue));
+  if (is_joint) group_->be_impatient(host.reactor);
   group_->go_on();
 }
 

@@ -37,8 +37,10 @@ class CrossShardRequest final : public RequestGroup::Request {
  public:
   // All outlive the request.
   struct Host {
+    Reactor& reactor;
     Home& home;
     RequestGroup::Line* line;  // null: the request must not share its attempt
+    bool gathers;              // It may share from the start, and not only after a conflict.
     Scripting& scripting;
     const ServerHooks& node;
     const Shards* only_here;  // see ShardCalls::read_all_keys()

@@ -16,16 +16,29 @@ RequestGroup::RequestGroup(Home& home, Line* line, Request& first, std::vector<L
 
 RequestGroup::~RequestGroup() {
   leave_line();
-  if (lane_ == nullptr) return;
-  --lane_->groups;
-  if (const std::shared_ptr<RequestGroup> next = lane_->newest.lock()) next->begin_after(0);
+  leave_lane();
+  if (is_impatient()) reactor_->cancel(patience_);
+}
+
+void RequestGroup::be_impatient(Reactor& reactor) {
+  constexpr int64_t kPatienceMs = 50;
+  if (std::exchange(reactor_, &reactor) != nullptr) return;
+  attempt_.never_wait();
+  patience_ = reactor.run_after(kPatienceMs, [this] {
+    rest();
+    attempt_.fail(kWouldWait);
+  });
+}
+
+void RequestGroup::rest() {
+  if (is_shared_) line_->rests_until_ns = line_->reactor.clock().mono_ns() + kNsPerSecond;
 }
 
 // Reads have groups of their own, so that they do not wait for the commits of others.
 std::shared_ptr<RequestGroup> RequestGroup::gather(Home& home, Line& line, Request& request,
                                                    Short kind) {
   constexpr size_t kMostBytes = 128 << 10;
-  constexpr int64_t kFewRequests = 2, kMostWaitMs = 5;
+  constexpr int64_t kFewRequests = 4, kMostWaitMs = 5;
   if (line.requests < kFewRequests || line.reactor.clock().mono_ns() < line.rests_until_ns) {
     return nullptr;
   }
@@ -37,6 +50,7 @@ std::shared_ptr<RequestGroup> RequestGroup::gather(Home& home, Line& line, Reque
     ++line.requests;
     group->room_bytes_ -= kind.bytes;
     group->is_shared_ = true;
+    group->be_impatient(line.reactor);
     return group;
   }
   if (group != nullptr) group->begin_after(0);
@@ -57,6 +71,13 @@ void RequestGroup::begin_after(int64_t ms) {
   ms == 0 ? line_->reactor.post(begin) : void(line_->reactor.run_after(ms, begin));
 }
 
+void RequestGroup::leave_lane() {
+  Lane* const lane = std::exchange(lane_, nullptr);
+  if (lane == nullptr) return;
+  --lane->groups;
+  if (const std::shared_ptr<RequestGroup> next = lane->newest.lock()) next->begin_after(0);
+}
+
 void RequestGroup::leave_line() {
   if (place_) line_->waiting.erase(*std::exchange(place_, std::nullopt));
 }
@@ -66,13 +87,14 @@ void RequestGroup::go_on() {
   if (std::exchange(begun_, attempt_.id()) != attempt_.id()) {
     for (Request* request : requests_) request->begin_anew();
     done_ = 0;
+    leave_lane();
     if (line_ != nullptr && !place_) place_ = line_->waiting.insert(line_->waiting.end(), this);
   }
   if (attempt_.state() == Attempt::State::kWaiting) return;
   const bool has_waited = place_.has_value();
   leave_line();
   if (attempt_.state() == Attempt::State::kFailed) {
-    if (is_shared_) line_->rests_until_ns = line_->reactor.clock().mono_ns() + kNsPerSecond;
+    if (attempt_.error() != kWouldWait) rest();
     for (const Request* request : requests_) request->wake();
     return;
   }

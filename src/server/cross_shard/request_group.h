@@ -5,6 +5,9 @@
 // keys. Its requests run one after another, as if they were one transaction, and the session of the
 // first has them all decided in one entry.
 //
+// Requests that came together may have no key in common, so their group waits neither for a lock
+// nor for a slow shard. It fails, and each starts over in a group of its own.
+//
 // T11 No request fails for another's sake. If a shared attempt fails, each request starts over
 // alone.
 //
@@ -36,9 +39,9 @@ class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
     std::list<RequestGroup*> waiting = {};  // for locks, the oldest first
     std::map<std::pair<ShardId, bool>, Lane> lanes = {};
     int64_t requests = 0;        // in all groups that have this line
-    int64_t rests_until_ns = 0;  // After a shared attempt has failed, requests begin alone.
+    int64_t rests_until_ns = 0;  // After a failure that may recur, requests begin alone.
   };
-  // A request that needs one round, and so keeps no other waiting for long.
+  // A request of few bytes whose calls need one round.
   struct Short {
     size_t bytes = 0;
     bool writes = false;
@@ -73,8 +76,11 @@ class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
 
   Attempt& attempt() { return attempt_; }
   const std::vector<Request*>& requests() const { return requests_; }
+  bool is_impatient() const { return reactor_ != nullptr; }
   bool is_shared() const { return is_shared_; }
 
+  // The group fails if it meets a lock or takes long. The reactor outlives the group.
+  void be_impatient(Reactor& reactor);
   // Takes the requests as far as they can go now.
   void go_on();
   bool decide();
@@ -84,13 +90,17 @@ class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
   static constexpr size_t kMostRequests = 128;
 
   void begin_after(int64_t ms);
+  void rest();
+  void leave_lane();
   void leave_line();
   void take_in_waiting();
   bool run();
 
   Line* const line_;
-  Lane* lane_ = nullptr;  // null unless gather() has made it
+  Lane* lane_ = nullptr;  // while it holds back the next group there
   std::optional<std::list<RequestGroup*>::iterator> place_;
+  Reactor* reactor_ = nullptr;  // null unless it is impatient
+  TimerId patience_ = 0;
   Attempt attempt_;
   AttemptId begun_ = attempt_.id();  // for which the requests have been run
   std::vector<Request*> requests_;
