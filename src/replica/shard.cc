@@ -127,7 +127,9 @@ void Shard::emit(const Effect& effect) {
     HF_ASSERT(locks_.empty() || locks_.holder(effect.db, effect.key, true) == nullptr ||
               is_feed(keyspace_.catalog().feeds(), effect.db, effect.key.bytes));  // T1
   }
-  if (keyspace_.catalog().outcomes().has_quotes()) endangered_.save(effect, moves_slots_);
+  if (keyspace_.catalog().outcomes().has_quotes()) {
+    endangered_.save(effect, moves_slots_, engine_.out_of_space());
+  }
   const size_t first = first_listener();
   for (size_t i = first; i < listeners_end_; ++i) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);

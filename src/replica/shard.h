@@ -3,7 +3,7 @@
 // follows. A single server's is the only member of its group, whose device is the majority.
 //
 // The way of a write: begin_command -> emit... -> end_command gives the entry's seq; at the end of
-// the turn submit() hands all entries of the turn to the engine as one group; its completion
+// the turn submit() hands the new entries to the engine as one group; its completion
 // moves commit_seq and calls on_commit. Replies wait for that, not writes.
 //
 // A follower applies what is committed and nothing else. A primary applies its own effects before
@@ -210,7 +210,7 @@ class Shard final : private ReplicaOwner {
   size_t gathered_bytes() const { return writer_.written(); }
 
   // Hands the entries since the last call to the engine. Called at the end of each turn, when a few
-  // entries may stay behind to gather others, for a millisecond at most.
+  // entries may stay behind to gather others, for about a millisecond.
   enum class Haste : uint8_t { kAtOnce, kMayGather };
   void submit(Haste haste = Haste::kAtOnce);
 

@@ -65,7 +65,7 @@ class CallOrigin {
   virtual bool may_span_shards() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
-  QuotableKeys quotable;                         // It is on while a numbered write runs.
+  QuotableKeys quotable;                         // that the newest numbered write has read
 
  protected:
   std::unique_ptr<KeyWait> key_wait_;

@@ -180,7 +180,7 @@ def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
     """The script runs until the bystanders have their replies."""
     script = """#!lua flags=allow-cross-shard-keys
         redis.call('set', '{a}held', 1)
-        while true do redis.call('get', '{a}held') end"""
+        while #redis.call('keys', 'stop') == 0 do end"""
     with crowd(cluster) as clients, cluster.client("g1", 60) as holder, \
             cluster.client("g1", 60) as admin:
         holder.send("EVAL", script, 1, "{c}home")
@@ -193,8 +193,8 @@ def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
                     check_equal(client.read(), [None, None] if command == "MGET" else 0)
             check(not select.select([holder.socket], [], [], 0)[0], "the script has ended first")
         finally:
-            admin("SCRIPT", "KILL")
-        last_reply(holder, 1)
+            admin("SET", "stop", 1)
+        holder.read()
 
 
 if __name__ == "__main__":

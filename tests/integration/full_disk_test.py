@@ -12,6 +12,8 @@ import random
 import shutil
 import time
 
+import pytest
+
 from fixtures.file_systems import small_file_system
 from fixtures.harness import (BINARY, ReplyError, Server, Skipped, check, check_equal, free_ports,
                               info, main, run, wait_for)
@@ -160,6 +162,23 @@ def test_workers_drain_a_queue_on_a_full_device():
                      client("BLMOVE", "jobs", "busy", "LEFT", "LEFT", 0),
                      client("RPOPLPUSH", "jobs", "busy"), client("BRPOPLPUSH", "jobs", "busy", 0)],
                     [b"a", b"b", b"d", b"c"])
+
+
+@pytest.mark.parametrize("shows", ["GETEX", "GETDEL"])
+def test_a_flush_makes_room_however_many_replies_are_stored(shows):
+    """The replies of GETEX quote their keys, and those of GETDEL are in each checkpoint's root."""
+    with small_file_system(300) as mounted, \
+            Server("engine.wal_bytes=64mb", f"data.dir={mounted / 'data'}") as server, \
+            server.client() as client:
+        for number, size in enumerate([20_000] * 400 + [3800] * 3000, 1):
+            client("SET", number, "v" * size)
+            client.send("TAG", 7, number, 1, 1)
+            client(shows, number)
+        keys = Keys()
+        fill_until_it_stays_full(keys, client)
+        occupy(mounted / "other")
+        client("FLUSHALL")
+        wait_for("room", lambda: client("SET", "k", 1))
 
 
 def test_full_device_with_a_large_log():

@@ -40,6 +40,17 @@ def test_a_gateway_does_not_log_the_values_that_it_shows(depth):
         check(logged < 2 * len(VALUE), f"{logged} bytes were logged")
 
 
+def test_a_flush_logs_little_for_the_replies_that_quote_its_keys():
+    keys = [f"k{i}" for i in range(400)]
+    with Server() as server, server.client() as c:
+        c.pipeline([("SET", key, VALUE) for key in keys])
+        show_values(c, keys)
+        before = log_bytes(server)
+        c("FLUSHALL")
+        check(log_bytes(server) - before < 5 << 20, "all replies were logged")
+        check(numbered(c, len(keys), "GETEX", keys[-1], "EX", 1000) == VALUE, "the newest reply")
+
+
 def test_replies_survive_a_failover():
     keys = ["stays", "changed before", "changed after"]
     with Group() as group:

@@ -283,8 +283,9 @@ uint64_t DataStore::reserve() const {
   return std::clamp(extents_.blocks() / 16, grow_blocks_ / 4, grow_blocks_);
 }
 
+// A root can have megabytes of stored replies, and the next one is written beside it.
 uint64_t DataStore::wanted_free() const {
-  return reserve() + owed_blocks_ - std::min(owed_blocks_, paid_blocks_);
+  return reserve() + root_.count + owed_blocks_ - std::min(owed_blocks_, paid_blocks_);
 }
 
 void DataStore::watch_room() {

@@ -145,7 +145,7 @@ void Moves::sweep() {
   for (uint32_t s = 0; s < kSlotCount; ++s) {
     if (!stray(s)) continue;
     const auto first = static_cast<SlotId>(s);
-    while (stray(s + 1)) ++s;
+    while (s + 1 < kSlotCount && !held[s + 1]) ++s;
     emit(Effect::empty_spread(keyspace, slots_image({first, static_cast<SlotId>(s)})));
   }
   shard_.submit();

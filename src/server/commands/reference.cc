@@ -46,6 +46,7 @@ std::string syntax_and_summary(std::string_view heading) {
 
 std::string rights_line(const Command& command) {
   std::string rights = "those of the command behind it";
+  if (command.full_name.starts_with("gateway|")) rights = "none of its own";
   if (!command.has(kNoAuth)) {
     rights = fmt::format("`{}`, which is in `{}`", command.full_name,
                          fmt::join(category_names(command.spec), "`, `"));

@@ -167,6 +167,7 @@ void Session::start_over(const CommandContext& context) {
       gateway->mark_as_run(start.position);
     }
   }
+  quotable.end();
   if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
     server_.source().carried_out(*route.shard, settings.db);
   }

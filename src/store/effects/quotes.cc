@@ -113,6 +113,7 @@ bool QuotedValues::append(const Quote& quote, size_t most_bytes, std::string* ou
     ColdObjects& cold = keyspace_.cold();
     read_.reset(cold.decode(quote.key, type, cold.read(quote.db, *object), 0));
     cold_ = object;
+    ++cold_reads_;
   }
   if (object->cold()) object = read_.get();
   if (object == nullptr) return false;
@@ -149,8 +150,9 @@ std::optional<std::string> QuotedValues::spell_out(std::string_view quoting) {
 
 // A reply that cannot be built is dropped, or each write to its key would try again. Not so if its
 // key is merely elsewhere: a move brings along the outcomes of all slots, and brings them first.
-void EndangeredReplies::save(const Effect& effect, bool keys_arrive) {
+void EndangeredReplies::save(const Effect& effect, bool keys_arrive, bool device_is_full) {
   if (effect.type == EffectType::kSetExpiry || effect.type == EffectType::kHashExpire) return;
+  if (device_is_full) spent_bytes_ = kMostBytes;
   if (effect.type == EffectType::kRename) save_of_key(effect.db, effect.value, !keys_arrive);
   if (has_key(effect.type)) return save_of_key(effect.db, effect.key.bytes, !keys_arrive);
   if (!emptied_slots(effect, effect.db)) return;
@@ -158,30 +160,41 @@ void EndangeredReplies::save(const Effect& effect, bool keys_arrive) {
     const std::optional<SlotRange> slots = emptied_slots(effect, piece.quote.db);
     return slots && slots->has(slot_of(piece.quote.key));
   };
-  QuotedValues values(keyspace_);
-  for (const Remembered& each : keyspace_.catalog().outcomes().quoting(std::nullopt)) {
+  std::vector<Remembered> all = keyspace_.catalog().outcomes().quoting(std::nullopt);
+  std::erase_if(all, [&goes](const Remembered& each) {
     const std::optional<QuotingReply> stored = QuotingReply::decode(each.reply);
     HF_ASSERT(stored.has_value());
-    if (std::ranges::any_of(stored->pieces, goes)) save_reply(each, values, false);
-  }
+    return std::ranges::none_of(stored->pieces, goes);
+  });
+  save_replies(std::move(all), false);
 }
 
 void EndangeredReplies::save_of_key(DbId db, std::string_view key, bool drops) {
   const uint64_t id = Outcomes::quoted_id(db, key);
   if (seen_.contains(id)) return;
-  const std::vector<Remembered> all = keyspace_.catalog().outcomes().quoting(id);
+  std::vector<Remembered> all = keyspace_.catalog().outcomes().quoting(id);
   if (all.empty()) return;
-  QuotedValues values(keyspace_);
-  for (const Remembered& each : all) save_reply(each, values, drops);
+  save_replies(std::move(all), drops);
   seen_.insert(id);
 }
 
-void EndangeredReplies::save_reply(const Remembered& quoting, QuotedValues& values, bool drops) {
-  const WriteTag& tag = quoting.tag;
-  const Write write{tag.gateway, tag.sender(), tag.user, tag.number};
-  if (saved_.contains(write)) return;
-  std::optional<std::string> reply = values.spell_out(quoting.reply);
-  if (reply || drops) saved_.emplace(write, Saved{tag, std::move(reply)});
+// A gateway that still lacks a reply has only just sent its write, so the newest are worth most.
+void EndangeredReplies::save_replies(std::vector<Remembered> quoting, bool drops) {
+  const Outcomes& outcomes = keyspace_.catalog().outcomes();
+  std::ranges::stable_sort(quoting, std::greater(), [&outcomes](const Remembered& each) {
+    return outcomes.find(each.tag).seq;
+  });
+  QuotedValues values(keyspace_);
+  for (const Remembered& each : quoting) {
+    const WriteTag& tag = each.tag;
+    const Write write{tag.gateway, tag.sender(), tag.user, tag.number};
+    if (saved_.contains(write)) continue;
+    const bool affords = spent_bytes_ + values.cold_reads() * kBytesOfColdRead < kMostBytes;
+    std::optional<std::string> reply = affords ? values.spell_out(each.reply) : std::nullopt;
+    if (reply) spent_bytes_ += reply->size();
+    if (reply || drops || !affords) saved_.emplace(write, Saved{tag, std::move(reply)});
+  }
+  spent_bytes_ += values.cold_reads() * kBytesOfColdRead;
 }
 
 void EndangeredReplies::visit(const std::function<void(const Effect&)>& visit) const {
@@ -196,6 +209,7 @@ void EndangeredReplies::visit(const std::function<void(const Effect&)>& visit) c
 void EndangeredReplies::clear() {
   seen_.clear();
   saved_.clear();
+  spent_bytes_ = 0;
 }
 
 }  // namespace holdfast

@@ -4,9 +4,11 @@
 //
 // Q1  A quote is made only of a value that is there when its write has ended.
 // Q2  An entry that changes a quoted value also *spells out* the replies that quote it: it logs
-//     them in full. So every quote is true at the end of the log. That is the only place where a
-//     reply is built, because a replay may meet records that are newer than its entry.
+//     them in full, or drops them (Q4). So every quote is true at the end of the log. A reply is
+//     built only from that state, because a replay may meet records that are newer than its entry.
 // Q3  A reply is given only if its digest fits. A copy may keep one that the primary has dropped.
+// Q4  One command spells out only so much, the newest replies first, and nothing on a full device.
+//     So a delete needs little time and room however many replies quote its keys.
 //
 // Threads: the keyspace's.
 #pragma once
@@ -20,6 +22,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "store/effects/effect.h"
 #include "store/keyspace.h"
@@ -61,13 +64,14 @@ class QuotedValues {
 
   // Returns a QuotingReply as it was sent, or nothing if its values cannot be had (Q3).
   std::optional<std::string> spell_out(std::string_view quoting);
+  size_t cold_reads() const { return cold_reads_; }
 
  private:
   bool append(const Quote& quote, size_t most_bytes, std::string* out);
 
   Keyspace& keyspace_;
-  // Many replies may quote one cold value, so the last that was read is kept.
-  const Object* cold_ = nullptr;
+  size_t cold_reads_ = 0;
+  const Object* cold_ = nullptr;  // It was read last, and the next reply may quote it too.
   std::unique_ptr<Object, void (*)(Object*)> read_{nullptr, Object::destroy};
 };
 
@@ -78,13 +82,15 @@ class EndangeredReplies {
   explicit EndangeredReplies(Keyspace& keyspace) : keyspace_(keyspace) {}
 
   // To be called before the effect is applied. `keys_arrive`: a quoted key may be still to come.
-  void save(const Effect& effect, bool keys_arrive);
-  bool empty() const { return seen_.empty() && saved_.empty(); }
+  void save(const Effect& effect, bool keys_arrive, bool device_is_full);
+  bool empty() const { return seen_.empty() && saved_.empty() && spent_bytes_ == 0; }
   // Visits the effects that the command's entry still needs.
   void visit(const std::function<void(const Effect&)>& visit) const;
   void clear();
 
  private:
+  static constexpr size_t kMostBytes = 4 << 20, kBytesOfColdRead = kMostBytes / 8;  // Q4
+
   using Write = std::tuple<uint64_t, uint64_t, uint64_t, uint64_t>;
   struct Saved {
     WriteTag tag;
@@ -92,11 +98,12 @@ class EndangeredReplies {
   };
 
   void save_of_key(DbId db, std::string_view key, bool drops);
-  void save_reply(const Remembered& quoting, QuotedValues& values, bool drops);
+  void save_replies(std::vector<Remembered> quoting, bool drops);
 
   Keyspace& keyspace_;
   std::set<uint64_t> seen_;  // Outcomes::quoted_id() of the keys whose replies are saved
   std::map<Write, Saved> saved_;
+  size_t spent_bytes_ = 0;
 };
 
 }  // namespace holdfast

@@ -64,7 +64,7 @@ TEST_CASE("shard: entries of several turns are one group while two others are on
     CHECK(engine.held() == 1);
   }
   SUBCASE("until it is large") { CHECK(groups_after(2, 40'000) == 3); }
-  SUBCASE("for a millisecond at most") {
+  SUBCASE("until a millisecond has passed") {
     reactor.run_for(1);
     CHECK(engine.held() == 3);
   }
