@@ -64,7 +64,7 @@ void ClusterClient::ask() {
   }
   const int64_t beat = reactor_.clock().mono_ns() / kNsPerMs / manner_.think_ms;
   Asked asked = again                               ? again()
-                : manner_.in_crowd && beat % 2 == 0 ? workload_.read_strings(number_)
+                : manner_.in_crowd && beat % 8 != 0 ? workload_.read_strings(number_)
                 : manner_.watches                   ? workload_.next_read(number_)
                                                     : workload_.next(number_);
   send(std::move(asked), std::move(again));

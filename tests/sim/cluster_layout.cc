@@ -226,7 +226,9 @@ void ClusterWorld::make_clients() {
 
 // The first client goes to the nodes themselves, where its commands meet the locks of the others.
 void ClusterWorld::make_clients_over_shards() {
-  const int64_t think_ms = 20 + up_to(60);
+  // A batch ends at any lock, so the others leave a crowd more room.
+  const bool has_crowd = random_.one_in(3);
+  const int64_t think_ms = (has_crowd ? 500 : 20) + up_to(60);
   for (size_t i = 0, count = 4 + random_.below(3); i < count; ++i) {
     ClusterClient::Manner manner;
     manner.think_ms = think_ms;
@@ -237,8 +239,8 @@ void ClusterWorld::make_clients_over_shards() {
     make_client(manner, workloads_[0]);
   }
   const ClusterClient::Manner crowd{
-      .think_ms = 200 + up_to(300), .pipeline = 1, .in_crowd = true, .door = Door::kMembersGateway};
-  for (int i = random_.one_in(2) ? 10 : 0; i > 0; --i) make_client(crowd, workloads_[0]);
+      .think_ms = 40 + up_to(80), .pipeline = 1, .in_crowd = true, .door = Door::kMembersGateway};
+  for (int i = has_crowd ? 10 : 0; i > 0; --i) make_client(crowd, workloads_[0]);
 }
 
 void ClusterWorld::make_client(const ClusterClient::Manner& manner, Workload& workload) {
