@@ -186,8 +186,8 @@ def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
         holder.send("EVAL", script, 1, "{c}home")
         wait_for("the lock", lambda: figure(cluster, 3, "locked_keys"))
         try:
-            send_together(cluster, clients,
-                          lambda n: [(command, f"{{b}}{n}", "{a}held" if n % 3 == 2 else f"{{a}}{n}")])
+            send_together(cluster, clients, lambda n: [
+                (command, f"{{b}}{n}", "{a}held" if n % 3 == 2 else f"{{a}}{n}")])
             for n, client in enumerate(clients):
                 if n % 3 != 2:
                     check_equal(client.read(), [None, None] if command == "MGET" else 0)

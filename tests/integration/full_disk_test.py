@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from fixtures.file_systems import small_file_system
+from fixtures.file_systems import small_file_system, small_tmpfs
 from fixtures.harness import (BINARY, ReplyError, Server, Skipped, check, check_equal, free_ports,
                               info, main, run, wait_for)
 
@@ -167,16 +167,19 @@ def test_workers_drain_a_queue_on_a_full_device():
 @pytest.mark.parametrize("shows", ["GETEX", "GETDEL"])
 def test_a_flush_makes_room_however_many_replies_are_stored(shows):
     """The replies of GETEX quote their keys, and those of GETDEL are in each checkpoint's root."""
-    with small_file_system(300) as mounted, \
+    with small_tmpfs(300) as mounted, \
             Server("engine.wal_bytes=64mb", f"data.dir={mounted / 'data'}") as server, \
             server.client() as client:
         for number, size in enumerate([20_000] * 400 + [3800] * 3000, 1):
-            client("SET", number, "v" * size)
-            client.send("TAG", 7, number, 1, 1)
-            client(shows, number)
+            client("SET", number, os.urandom(size))
+            client.send_raw(client.encode("TAG", 7, number, 1, 1) + client.encode(shows, number))
+            client.read()
         keys = Keys()
+        # Checkpoints free the room that is kept for the log, until only the reserve is left.
+        for _ in range(4):
+            fill_until_it_stays_full(keys, client)
+            client.pipeline([("SAVE",)] * 2)
         fill_until_it_stays_full(keys, client)
-        occupy(mounted / "other")
         client("FLUSHALL")
         wait_for("room", lambda: client("SET", "k", 1))
 

@@ -15,8 +15,11 @@ def log_bytes(server):
 
 
 def numbered(node, client, *command):
-    node.send("TAG", 7, client, 1, 1)
-    return node(*command)
+    node.send_raw(node.encode("TAG", 7, client, 1, 1) + node.encode(*command))
+    reply = node.read()
+    if isinstance(reply, Exception):
+        raise reply
+    return reply
 
 
 def show_values(node, keys):
