@@ -152,17 +152,13 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     const auto wake = [this] {
       if (block_reason_ == BlockReason::kShards) unblock();
     };
-    const bool shares = of_gateway() && (!starts_over || spanning->group().is_impatient()) &&
-                        !traced && !request.guards && tracking == nullptr &&
+    const bool shares = of_gateway() && !starts_over && !traced && !request.guards &&
+                        tracking == nullptr &&
                         server_.hooks().cluster_map()->allows(StoreFormat::kOf02);
     CrossShard& all = *server_.cross_shard();
-    const CrossShardRequest::Host host{server_.reactor(),
-                                       all.home(*route.shard),
-                                       shares ? &all.line() : nullptr,
-                                       !starts_over,
-                                       server_.scripting(),
-                                       server_.hooks(),
-                                       of_gateway() ? nullptr : &server_.shards()};
+    const CrossShardRequest::Host host{
+        server_.reactor(),   all.home(*route.shard), shares ? &all.line() : nullptr,
+        server_.scripting(), server_.hooks(),        of_gateway() ? nullptr : &server_.shards()};
     spanning = nullptr;
     spanning =
         std::make_unique<CrossShardRequest>(host, context, queue_of(command), rolls_back, wake);
@@ -244,7 +240,7 @@ void Session::end_shared_request() {
   CommandContext& context = spanning->context();
   const uint64_t start = output.position();
   take_decision(*spanning, std::exchange(request.number, {}), false);
-  if (context.shard().has_emitted()) context.observe(context.shard().last_seq());
+  context.observe(context.shard().last_seq());
   finish_reply(context, start);
   ++front.stats().cross_shard_shared_requests;
   request.stage = NodeRequest::Stage::kAnswered;

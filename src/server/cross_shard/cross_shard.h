@@ -73,7 +73,7 @@ class CrossShard {
   const ClusterLinks links_;
   std::map<const Shard*, std::unique_ptr<Sides>> sides_;
   std::vector<ShardStep> own_steps_;  // on their way to a shard of this node
-  RequestGroup::Line line_{reactor_};
+  RequestGroup::Line line_;
   QueuedKeys queued_keys_;
   bool ticks_ = false;
 };

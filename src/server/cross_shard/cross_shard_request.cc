@@ -31,18 +31,6 @@ std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction*
   return keys;
 }
 
-std::optional<RequestGroup::Short> as_short(const CommandContext& c, const Transaction* queue) {
-  constexpr size_t kMostBytes = 16 << 10;
-  RequestGroup::Short kind;
-  bool is_short = queue == nullptr || !queue->is_gathered();
-  visit_commands(queue, c.command, c.args, 0, [&](const Command& each, auto words, int) {
-    for (const std::string_view word : words) kind.bytes += sizeof(std::string) + word.size();
-    kind.writes = kind.writes || each.has(kWrite) || each.has(kMayReplicate);
-    is_short = is_short && kind.bytes <= kMostBytes && ShardCalls::needs_one_round(each, words);
-  });
-  return is_short ? std::optional(kind) : std::nullopt;
-}
-
 // Why the command cannot be a part of a transaction over several shards; empty if it can.
 std::string refusal_over_shards(const CommandContext& c, const ServerHooks& node,
                                 const Command& command, std::span<const std::string_view> args) {
@@ -111,23 +99,24 @@ CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
   const bool watches = queue != nullptr && (queue->checks_watch() || !queue->watches.empty());
   const bool is_joint = queue != nullptr && queue->is_joint();
   RequestGroup::Line* const line = watches || rolls_back || is_joint ? nullptr : host.line;
-  if (const auto kind = line != nullptr && host.gathers ? as_short(c, queue) : std::nullopt) {
-    group_ = RequestGroup::gather(host.home, *line, *this, *kind);
-    if (group_ != nullptr) return;
-  }
   group_ = std::make_shared<RequestGroup>(host.home, line, *this, declared_keys(c, queue));
-  if (is_joint) group_->be_impatient(host.reactor);
+  if (is_joint) {  // The reads of different clients must not wait for each other's keys or shards.
+    constexpr int64_t kPatienceMs = 50;
+    attempt().never_wait();
+    patience_ = host.reactor.run_after(kPatienceMs, [this] { attempt().fail(kWouldWait); });
+  }
   group_->go_on();
 }
 
 CrossShardRequest::~CrossShardRequest() {
+  if (patience_ != 0) host_.reactor.cancel(patience_);
   end_script();
   group_->remove(*this);
 }
 
 bool CrossShardRequest::waits() const {
-  return !has_failed() &&
-         (attempt().state() != Attempt::State::kPledged || group_->requests()[0] != this);
+  return attempt().state() == Attempt::State::kWaiting ||
+         (!has_failed() && group_->requests()[0] != this);
 }
 
 void CrossShardRequest::write_reply() {

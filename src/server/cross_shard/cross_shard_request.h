@@ -40,7 +40,6 @@ class CrossShardRequest final : public RequestGroup::Request {
     Reactor& reactor;
     Home& home;
     RequestGroup::Line* line;  // null: the request must not share its attempt
-    bool gathers;              // It may share from the start, and not only after a conflict.
     Scripting& scripting;
     const ServerHooks& node;
     const Shards* only_here;  // see ShardCalls::read_all_keys()
@@ -104,7 +103,8 @@ class CrossShardRequest final : public RequestGroup::Request {
   const int first_db_;
   const std::function<void()> wake_;
   std::shared_ptr<RequestGroup> group_;
-  std::string reply_;  // of EXEC: those of the commands that are done
+  TimerId patience_ = 0;  // of joint reads
+  std::string reply_;     // of EXEC: those of the commands that are done
   const Allowance::Spare spare_;
   Charge charge_{context_.origin.request.budget, spare_};  // that, or the results of its calls
 

@@ -68,22 +68,6 @@ bool is_any_of(const Command& command, std::initializer_list<std::string_view> n
 
 }  // namespace
 
-const ShardCalls::Cut* ShardCalls::cut_of(const Command& command) {
-  static constexpr Cut kCuts[] = {{"mget", Cut::kInOrder}, {"json.mget", Cut::kInOrder, 1, 1},
-                                  {"mset", Cut::kOk, 2},   {"del", Cut::kSum},
-                                  {"unlink", Cut::kSum},   {"exists", Cut::kSum},
-                                  {"touch", Cut::kSum}};
-  const Cut* how = std::ranges::find(kCuts, command.full_name, &Cut::name);
-  return how == std::end(kCuts) ? nullptr : how;
-}
-
-bool ShardCalls::needs_one_round(const Command& command, Words args) {
-  if (cut_of(command) != nullptr) return true;
-  std::vector<FoundKey> found;
-  return !command.has(kNoMandatoryKeys) && !command.has(kReachesOut) && !command.on_all_keys() &&
-         (!find_keys(command.spec, args, &found) || found.size() <= 1);
-}
-
 ShardId ShardCalls::shard_of(DbId db, std::string_view key) {
   return attempt_.shard_of(owning_slot(db, slot_of(key)));
 }
@@ -295,11 +279,17 @@ ShardCalls::Reply ShardCalls::scan(std::vector<std::string_view> words, const Sh
 // An empty reply: the command is none of these, or its arguments are unusual.
 ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
                                           const std::vector<FoundKey>& found) {
+  static constexpr Cut kCuts[] = {{"mget", Cut::kInOrder}, {"json.mget", Cut::kInOrder, 1, 1},
+                                  {"mset", Cut::kOk, 2},   {"del", Cut::kSum},
+                                  {"unlink", Cut::kSum},   {"exists", Cut::kSum},
+                                  {"touch", Cut::kSum}};
   const std::string& name = command.full_name;
   if (is_any_of(command, {"mset", "msetnx"}) && args.size() % 2 == 0) {
     return error_reply(errors::wrong_arity(name));
   }
-  if (const Cut* how = cut_of(command)) return cut(*how, args);
+  if (const Cut* how = std::ranges::find(kCuts, name, &Cut::name); how != std::end(kCuts)) {
+    return cut(*how, args);
+  }
   const bool moves = is_any_of(command, {"brpoplpush", "blmove"});
   if (moves && !is_plain_timeout(args.back())) return std::string();
   if (name == "msetnx") return set_if_none_exists(args);

@@ -34,9 +34,6 @@ class ShardCalls {
   ShardCalls(Attempt& attempt, const CommandTable& commands, ShardCall how, bool may_defer = false)
       : attempt_(attempt), commands_(commands), how_(std::move(how)), may_defer_(may_defer) {}
 
-  // Whether all calls of the command are known before the first has run.
-  static bool needs_one_round(const Command& command, Words args);
-
   bool may_defer() const { return may_defer_ && attempt_.may_defer(); }
   // `defers`: nobody needs the reply, so it may be a stand-in. may_defer() must allow that.
   Reply run(const Command& command, Words args, bool defers = false);
@@ -53,7 +50,6 @@ class ShardCalls {
   using KeysByShard = std::map<ShardId, std::vector<LockedKey>>;
   struct Cut;
 
-  static const Cut* cut_of(const Command& command);
   Reply ask(const std::vector<std::string_view>& words, bool defers = false);
   // Returns whether all are known, and is stuck otherwise.
   bool need(const auto&... replies) { return !(stuck_ = stuck_ || (!replies || ...)); }

@@ -1,4 +1,4 @@
-"""Requests over shards that many clients send at once travel together, and each fails alone."""
+"""Reads over shards that many clients send at once travel together, and each fails alone."""
 import contextlib
 import select
 import signal
@@ -63,23 +63,19 @@ def joint_reads(cluster):
         return int(info(c)["gateway_joint_reads"])
 
 
-def figure(cluster, shard, name):
+def locked_keys(cluster, shard):
     with cluster.client(cluster.primary(shard), 60) as c:
-        return int(info(c)[f"cross_shard_{name}"])
+        return int(info(c)["cross_shard_locked_keys"])
 
 
-def shared_requests(cluster):
-    return figure(cluster, 1, "shared_requests")
+def until_joined(cluster, one_round):
+    before = joint_reads(cluster)
 
-
-def until_it_grows(count, cluster, one_round):
-    before = count(cluster)
-
-    def has_grown():
+    def has_joined():
         one_round()
-        return count(cluster) >= before + 4
+        return joint_reads(cluster) >= before + 4
 
-    check(any(has_grown() for _ in range(5000)), "the requests go one by one")
+    check(any(has_joined() for _ in range(5000)), "the reads go one by one")
 
 
 def test_reads_of_many_clients_go_as_one(cluster):
@@ -93,7 +89,7 @@ def test_reads_of_many_clients_go_as_one(cluster):
         for n, client in enumerate(clients):
             client("MSET", f"{{a}}{n}", f"a{n}", f"{{b}}{n}", f"b{n}")
             client("HELLO", 2 + n % 2)
-        until_it_grows(joint_reads, cluster, read)
+        until_joined(cluster, read)
 
 
 def test_a_joint_read_sees_the_write_before_it(cluster):
@@ -106,7 +102,7 @@ def test_a_joint_read_sees_the_write_before_it(cluster):
         check_equal(replies, [[None, turn]] * CLIENTS)
 
     with crowd(cluster) as clients:
-        until_it_grows(joint_reads, cluster, write_and_read)
+        until_joined(cluster, write_and_read)
 
 
 def test_joint_reads_keep_each_users_rights(cluster):
@@ -126,7 +122,7 @@ def test_joint_reads_keep_each_users_rights(cluster):
         for n, client in enumerate(clients):
             if n % 3:
                 client("AUTH", f"u{n % 3}", "pw")
-        until_it_grows(joint_reads, cluster, read)
+        until_joined(cluster, read)
         check(b"u2" not in [entry[9] for entry in admin("ACL", "LOG", 1000)], "u2 was refused")
 
 
@@ -142,23 +138,7 @@ def test_reads_outlast_long_values_and_clients_that_leave(cluster):
         check(replies == [[b"1", b"x" * 300_000]] * len(clients), "long values differ")
 
 
-def test_transactions_on_different_keys_share_their_commits(cluster):
-    turns = iter(range(1, 10**6))
-
-    def count():
-        turn = next(turns)
-        replies = together(cluster, clients, lambda n: [
-            ("MULTI",), ("INCR", f"{{b}}{n}"), ("INCR", f"{{a}}{n}"), ("EXEC",)])
-        check("WRONGTYPE" in str(replies[9].pop()), "a list was counted up")
-        check_equal(replies, [[turn] if n == 9 else [turn, turn] for n in range(CLIENTS)])
-
-    with crowd(cluster) as clients:
-        clients[0]("RPUSH", "{a}9", "x")
-        until_it_grows(shared_requests, cluster, count)
-
-
-@pytest.mark.parametrize("command", ["MGET", "DEL"])
-def test_a_silent_shard_fails_only_the_requests_that_need_it(command):
+def test_a_silent_shard_fails_only_the_requests_that_need_it():
     with three_shards() as cluster:
         cluster.whole()
         with crowd(cluster) as clients:
@@ -167,16 +147,14 @@ def test_a_silent_shard_fails_only_the_requests_that_need_it(command):
             silent.send_signal(signal.SIGSTOP)
             try:
                 send_together(cluster, clients,
-                              lambda n: [(command, f"{{b}}{n}", "{a}x" if n % 2 else "{c}x")])
+                              lambda n: [("MGET", f"{{b}}{n}", "{a}x" if n % 2 else "{c}x")])
                 check_equal([client.read() for client in clients[::2]],
-                            [1 if command == "DEL" else [b"%d" % n, None]
-                             for n in range(0, CLIENTS, 2)])
+                            [[b"%d" % n, None] for n in range(0, CLIENTS, 2)])
             finally:
                 silent.send_signal(signal.SIGCONT)
 
 
-@pytest.mark.parametrize("command", ["MGET", "DEL"])
-def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
+def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster):
     """The script runs until the bystanders have their replies."""
     script = """#!lua flags=allow-cross-shard-keys
         redis.call('set', '{a}held', 1)
@@ -184,13 +162,13 @@ def test_a_lock_holds_up_only_the_requests_that_need_its_key(cluster, command):
     with crowd(cluster) as clients, cluster.client("g1", 60) as holder, \
             cluster.client("g1", 60) as admin:
         holder.send("EVAL", script, 1, "{c}home")
-        wait_for("the lock", lambda: figure(cluster, 3, "locked_keys"))
+        wait_for("the lock", lambda: locked_keys(cluster, 3))
         try:
             send_together(cluster, clients, lambda n: [
-                (command, f"{{b}}{n}", "{a}held" if n % 3 == 2 else f"{{a}}{n}")])
+                ("MGET", f"{{b}}{n}", "{a}held" if n % 3 == 2 else f"{{a}}{n}")])
             for n, client in enumerate(clients):
                 if n % 3 != 2:
-                    check_equal(client.read(), [None, None] if command == "MGET" else 0)
+                    check_equal(client.read(), [None, None])
             check(not select.select([holder.socket], [], [], 0)[0], "the script has ended first")
         finally:
             admin("SET", "stop", 1)
