@@ -225,6 +225,11 @@ void SnapshotReceiver::finish(const SnapshotEnd& end) {
     give_up(whole.message());
     return;
   }
+  // The leader may have sent its log meanwhile, and those entries have been acknowledged.
+  if (!host_.replica.core().wants_snapshot(begin_.base.last)) {
+    give_up("the log has overtaken it");
+    return;
+  }
   state_ = State::kFinishes;
   cut_log(begin_.base.last.seq, &SnapshotReceiver::change_over);
 }

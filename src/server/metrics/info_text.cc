@@ -366,9 +366,10 @@ void own_stats(const FigureSource& s, MetricSheet& t) {
             "Commands, transactions and scripts over several shards that this node has led.");
   t.counter("cross_shard_conflicts", "holdfast_cross_shard_conflicts_total", open.conflicts,
             "Times that one of them found a key locked, and began again by waiting for its keys.");
-  t.counter("cross_shard_shared_requests", "holdfast_cross_shard_shared_requests_total",
-            s.stats.cross_shard_shared_requests,
-            "Those that have shared the commits of another, because they waited for the same keys.");
+  t.counter(
+      "cross_shard_shared_requests", "holdfast_cross_shard_shared_requests_total",
+      s.stats.cross_shard_shared_requests,
+      "Those that have shared the commits of another, because they waited for the same keys.");
   t.gauge("cross_shard_locked_keys", "holdfast_cross_shard_locked_keys", open.locked_keys,
           "Keys here that such requests have locked or wait for.");
   t.gauge("cross_shard_pledges", "holdfast_cross_shard_pledges", open.pledges,
