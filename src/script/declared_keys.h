@@ -15,8 +15,8 @@
 
 namespace holdfast {
 
-// Which keys some code may use. Each value includes those before it. Nodes tell gateways these
-// numbers (GATEWAY REACH).
+// A KeyReach says which keys a script or function may use. Each value includes those before it.
+// The numbers must not change, because nodes tell them to gateways (GATEWAY REACH).
 enum class KeyReach : uint8_t {
   kDeclared = 0,
   kSuffixed = 1,  // It also uses keys that begin with a declared one, such as KEYS[1] .. ':n'.

@@ -53,7 +53,7 @@ class Functions {
   const Function* find(std::string_view name) const;
   // As find(), after compile_missing() if need be. Null: the reason was replied.
   const Function* find_to_call(std::string_view name, ReplyWriter& reply);
-  // Which keys the function may use; any, if there is no such function.
+  // Returns which keys the function of that name may use, or kAny if there is no such function.
   KeyReach reach_of(std::string_view name, const CommandTable& commands) const;
   size_t count() const { return by_name_.size(); }
   size_t lua_bytes() const { return machine_->memory() + spares_.lua_bytes(); }

@@ -69,7 +69,7 @@ class Transaction {
     return !commands_.empty() && commands_.back().command->full_name == "gateway|gathered";
   }
 
-  // Those requests are reads of different clients: GATEWAY GATHERED JOINT.
+  // A joint transaction holds the reads of different clients, and ends with GATEWAY GATHERED JOINT.
   bool is_joint() const { return is_gathered() && commands_.back().argc > 2; }
 
   WatchList watches;    // the registry's

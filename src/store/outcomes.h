@@ -87,7 +87,7 @@ struct Remembered {
   WriteTag tag;
   bool has_reply = false;
   std::string_view reply = {};  // as it was sent, unless it `quotes`
-  // These need store format 5, and a user.
+  // An outcome that quotes or amends needs store format 5, and a user.
   bool quotes = false;  // The reply is a QuotingReply.
   bool amends = false;  // It only spells out or drops the reply of an earlier entry.
 

@@ -26,7 +26,7 @@ struct QuotingReply {
     Quote quote;
   };
 
-  // These two describe the reply as it was sent.
+  // The size and the digest are those of the reply as it was sent.
   uint64_t size = 0;
   uint64_t digest = 0;
   std::vector<Piece> pieces;  // at least one

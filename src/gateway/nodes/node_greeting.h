@@ -1,5 +1,5 @@
 // NodeGreeting: what a Backend says first on each connection, and what it learns from the answers.
-// It logs in, chooses protocol and database, and asks for the node's features and identity.
+// A greeting logs in, chooses protocol and database, and asks for the node's features and identity.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -42,7 +42,7 @@ class NodeGreeting {
   bool has_other_login() const { return untried_login().has_value(); }
   void forget_logins() { tried_.clear(); }
 
-  // These tell what the answers have shown so far.
+  // The node's answers to the greeting have shown the following so far.
   bool has_features() const { return has_features_; }
   bool knows_meet() const { return knows_meet_; }
   std::string_view client_id() const;  // It is empty unless BackendOptions::may_be_silent is set.
