@@ -343,6 +343,8 @@ class Engine {
   virtual uint64_t log_room(uint64_t /*reserve*/ = 4) const { return UINT64_MAX; }
   // The device is full: nothing should be added, while deleting goes on.
   virtual bool out_of_space() const { return false; }
+  // Even the reserve is used up, so checkpoints wait until there is room.
+  virtual bool waits_for_space() const { return false; }
   // Its files were removed while it runs: what is written outlives no restart. Cheap.
   virtual bool removed() const { return false; }
   virtual std::vector<Problem> problems() const { return {}; }

@@ -102,6 +102,7 @@ class RenamedEngine final : public Engine {
   bool wants_checkpoint(ShardId) const override { return engine_.wants_checkpoint(there_); }
   bool wants_pause() const override { return engine_.wants_pause(); }
   bool out_of_space() const override { return engine_.out_of_space(); }
+  bool waits_for_space() const override { return engine_.waits_for_space(); }
   bool removed() const override { return engine_.removed(); }
   std::vector<Problem> problems() const override { return engine_.problems(); }
   EngineStats stats() const override { return engine_.stats(); }

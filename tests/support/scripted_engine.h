@@ -32,6 +32,9 @@ class ScriptedEngine final : public MemEngine {
   void crash();
   void set_out_of_space(bool on) { out_of_space_ = on; }
   bool out_of_space() const override { return out_of_space_; }
+  // From now on no checkpoint ends.
+  void use_up_reserve() { out_of_space_ = waits_for_space_ = true; }
+  bool waits_for_space() const override { return waits_for_space_; }
   // A copy of what would be found after a crash now.
   std::unique_ptr<MemEngine> survivor() const { return std::make_unique<MemEngine>(*this); }
 
@@ -56,7 +59,7 @@ class ScriptedEngine final : public MemEngine {
     if (!refused(d)) MemEngine::erase_database(s, db, std::move(d));
   }
   void finish_checkpoint(ShardId s, const CheckpointMeta& m, Done d) override {
-    if (!refused(d)) MemEngine::finish_checkpoint(s, m, std::move(d));
+    if (!waits_for_space_ && !refused(d)) MemEngine::finish_checkpoint(s, m, std::move(d));
   }
 
  private:
@@ -72,7 +75,7 @@ class ScriptedEngine final : public MemEngine {
   bool held_back_ = false;
   Status failure_;
   bool poisoned_ = false;
-  bool out_of_space_ = false;
+  bool out_of_space_ = false, waits_for_space_ = false;
   std::deque<Waiting> waiting_;
 };
 

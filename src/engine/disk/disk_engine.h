@@ -138,6 +138,7 @@ class DiskEngine final : public Engine {
   bool wants_pause() const override;
   uint64_t log_room(uint64_t reserve) const override;
   bool out_of_space() const override;
+  bool waits_for_space() const override { return out_of_space() && data_->waits_for_space(); }
   bool removed() const override { return removed_; }
   std::vector<Problem> problems() const override;
   EngineStats stats() const override;

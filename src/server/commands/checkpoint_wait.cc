@@ -20,8 +20,12 @@ void wait_for_checkpoint(CommandContext& c) {
   const std::vector<Shard*>& all = c.server.shards().all();
   if (all.empty()) return c.reply.ok();
   const auto wait = std::make_shared<Wait>(Wait{all.size(), {}});
-  session_of(c).wait_until(BlockReason::kSave, [wait](ReplyWriter& reply) {
-    if (wait->left > 0) return false;
+  session_of(c).wait_until(BlockReason::kSave, [wait, &server = c.server](ReplyWriter& reply) {
+    if (wait->left > 0) {
+      const auto is_stuck = [](Shard& shard) { return shard.engine().waits_for_space(); };
+      if (!server.shards().any(is_stuck)) return false;
+      wait->error = {Code::kNoSpace, "the device of data.dir is full; free some space on it"};
+    }
     if (wait->error.ok()) {
       reply.ok();
     } else {

@@ -143,6 +143,18 @@ TEST_CASE("module: none can be loaded") {
         "-ERR wrong number of arguments for 'module|unload' command\r\n");
 }
 
+TEST_CASE("save: it fails instead of waiting for room on the device") {
+  auto owned = std::make_unique<ScriptedEngine>();
+  ScriptedEngine& engine = *owned;
+  CommandFixture f({}, std::move(owned));
+  f.run({"SET", "k", "v"});
+  engine.use_up_reserve();
+  TestClient& other = f.connect();
+  other.send({"SAVE"});
+  f.advance_ms(100);
+  CHECK(other.received().starts_with("-ERR checkpoint failed: the device of data.dir is full"));
+}
+
 TEST_CASE("save: the client may be gone before it is done") {
   CommandFixture f;
   TestClient& other = f.connect();
