@@ -76,10 +76,13 @@ std::optional<NoticeReport> Notice::report(int64_t now_ms) const {
                         "Wait for it. If it has stopped, data is missing; then finish it");
   }
   if (has_stopped(now_ms)) {
-    return with_command(fmt::format("the continuous backup to {} has been silent for {}, so new "
-                                    "writes are not backed up",
-                                    where, ago),
-                        "Start it");
+    // A backup that ends says so in its last report. Of any other, only its silence is known.
+    const std::string state =
+        due_ms == heard_ms ? "stopped " + ago + " ago" : "has been silent for " + ago;
+    return with_command(
+        fmt::format("the continuous backup to {} {}, so new writes are not backed up", where,
+                    state),
+        "Start it");
   }
   if (moment_ms == 0 || heard_ms - moment_ms <= kBackupLagsMs) return std::nullopt;
   return NoticeReport{

@@ -67,7 +67,7 @@ def test_a_backup_tells_its_moment_and_that_it_has_stopped(tmp_path):
                 holdfast("export", tmp_path, tmp_path / "trial.rdb", "--to", moment)
                 backup.end()
             (notice,) = wait_for("the notice", lambda: notices(client))
-            check("has been silent" in notice, notice)
+            check(" stopped " in notice, notice)
             check(int(info(client)["restorable_to_ms"]) >= moment, "the backup is still of use")
             check_equal(len(list(tmp_path.glob("shared/*"))), 1, "notices are not backed up")
             check_equal(client("NOTICE", "DEL", info(client)["name_of_notice0"]), 1)
