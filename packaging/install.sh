@@ -28,7 +28,10 @@ install -d "$prefix/share/man/man5"
 build/holdfast reference --man >"$prefix/share/man/man5/holdfast.yaml.5"
 
 doc=$prefix/share/doc/holdfast
-for page in README.md docs/*.md docs/guides/*.md docs/charts/*.svg docs/internals/*.md conf/*.yaml conf/cluster/*.yaml; do put 644 "$page" "$doc/$page"; done
+for page in README.md CHANGELOG.md docs/*.{md,png} docs/{guides,internals,internals/DECISIONS}/*.md docs/charts/*.svg \
+  conf/*.yaml conf/cluster/*.yaml; do
+  put 644 "$page" "$doc/$page"
+done
 # What is linked into the program asks that its notices go with it.
 for library in liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libcli11-dev; do
   notice=/usr/share/doc/$library/copyright

@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import resource
 import shutil
 import socket
@@ -143,6 +144,15 @@ def test_the_life_of_a_package():
                 run(*inside, "/life.sh", "/holdfast.deb", timeout=500)
             finally:
                 machine.terminate()
+
+
+def test_the_installed_manual_has_every_page_that_it_links_to():
+    with fresh_root() as root:
+        run("dpkg-deb", "-x", next(DIST.glob(f"holdfast_*_{ARCH}.deb")), root)
+        links = [page.parent / link for page in (root / "usr/share/doc/holdfast").rglob("*.md")
+                 for link in re.findall(r"\]\(([\w./-]+)[#)]", page.read_text())]
+        check(len(links) > 100, "the manual is there")
+        check_equal([link for link in links if not link.exists()], [])
 
 
 def test_tar_file_and_relink_kit():
