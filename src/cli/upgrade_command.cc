@@ -90,8 +90,7 @@ ExitCode run_upgrade_finish(const UpgradeCommand& command) {
     return fail(ExitCode::kUnhealthy, std::string(kOlderNode));
   }
   if (reply.value().error()) return fail(ExitCode::kUnhealthy, text);
-  say("The upgrade is finished. No release older than that of the nodes can open this data any "
-      "more.");
+  say("The upgrade is finished. Older releases can no longer open this data.");
   return ExitCode::kOk;
 }
 

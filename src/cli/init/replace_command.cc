@@ -281,7 +281,7 @@ Status Replacement::finish() {
   if (!is_rebuilt()) {
     say("Put {} in place of {} for your clients, for Prometheus, and in --host of your backups.",
         new_.host, old_.host);
-    say("A backup that is running follows by itself, but only until it is restarted.");
+    say("A running backup finds the new machine by itself, but forgets it when restarted.");
   }
   if (all_.cluster)
     say("To spread the load evenly, run 'holdfast rebalance --host {}'.", new_.host);

@@ -55,7 +55,7 @@ void say_connections(std::string_view title, const LoginSurvey& survey) {
 void say_last_uses(const LoginSurvey& survey) {
   constexpr size_t kMostShown = 10;
   if (survey.ended.empty()) return say("No connection with it has ended since the rotation began.");
-  say("The latest that have ended:");
+  say("Connections with the old password that ended recently:");
   for (const auto& use : std::span(survey.ended).first(std::min(kMostShown, survey.ended.size()))) {
     say("  {} ({} s ago): {}", moment_text(RealClock().wall_ms() - use.ended_ms),
         use.ended_ms / 1000, use_text(use));
@@ -296,7 +296,7 @@ Status Rotation::add() {
     return has_hash(process.hashes, hashes_.back()) ? "" : "does not accept the new password";
   };
   if (const Status confirmed = confirm(flaw, false); !confirmed.ok()) return confirmed;
-  say("The new password works at {}, beside the old one.", count_of_processes(survey_));
+  say("Both passwords are now accepted by {}.", count_of_processes(survey_));
   say_who_is_down();
   say_connections("\nConnections with the old password", survey_);
   if (!adds) say_last_uses(survey_);

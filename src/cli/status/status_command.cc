@@ -244,8 +244,8 @@ std::string advice_lines(const std::string& advice) {
 std::string format_verdict(const StatusVerdict& verdict, bool colours) {
   const bool serves = verdict.service == StatusVerdict::Service::kAll;
   std::string out =
-      fmt::format("serves    {}\nmay fail  {}\nrestore   {}\n\n",
-                  painted(verdict.serves, !serves, colours), verdict.may_fail, verdict.restore);
+      fmt::format("serves    {}\ncan lose  {}\nrestore   {}\n\n",
+                  painted(verdict.serves, !serves, colours), verdict.can_lose, verdict.restore);
   for (const Cause& cause : verdict.causes) {
     const std::string label = cause.is_notice ? "NOTICE" : "PROBLEM";
     out += painted(cause.title.empty() ? label : fmt::format("{:<9} {}", label, cause.title), true,

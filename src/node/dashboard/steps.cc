@@ -102,8 +102,8 @@ std::vector<RepairStep> RepairSteps::to_bring_back(const std::vector<const Node*
   if (begun != all_.notices.end()) {
     steps.push_back({"If the machine will not return, finish its replacement", begun->command});
   } else if (const Node* other = running_node(machine); other != nullptr && can_decide) {
-    steps.push_back({fmt::format("If the machine will not return, run this {}, with a new "
-                                 "machine for NEW",
+    steps.push_back({fmt::format("If the machine will not return, run this {}. NEW stands for "
+                                 "the new machine",
                                  kInSetupFolder),
                      fmt::format("holdfast replace {} NEW --host {}", shell_word(machine),
                                  shell_word(machine_of(*other)))});
@@ -182,7 +182,7 @@ std::vector<RepairStep> RepairSteps::to_mount_disks() const {
 std::vector<RepairStep> RepairSteps::to_get_a_third() const {
   if (!reach_.from_init) return {};
   const std::string purpose =
-      fmt::format("Run this {}, with a new machine for NEW", kInSetupFolder);
+      fmt::format("Run this {}. NEW stands for the new machine", kInSetupFolder);
   if (all_.more->kind == "group") return {{purpose, "holdfast init add NEW"}};
   for (const Node& node : all_.nodes) {
     const std::string machine = machine_of(node);

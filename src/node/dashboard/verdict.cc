@@ -265,15 +265,15 @@ class Judge {
                        std::ssize(each.machines) - static_cast<ptrdiff_t>(each.needed));
     };
     if (is_one_server()) {
-      verdict_.may_fail = "no machine: no copy on another machine is seen";
+      verdict_.can_lose = "no machine: no copy on another machine is seen";
     } else if (all_.shards.empty() || all_.shards.front().copies.empty()) {
-      verdict_.may_fail = "no machine: no copy of the data is seen";
+      verdict_.can_lose = "no machine: no copy of the data is seen";
     } else {
       const Quorum& weakest = *std::ranges::min_element(quorums, {}, margin);
       can_decide_ = margin(weakest).second >= 0;
       const size_t spare = verdict_.service == Service::kNone ? 0 : weakest.spare_machines();
       verdict_.spare_machines = spare;
-      verdict_.may_fail =
+      verdict_.can_lose =
           (spare == 0 ? "no machine" : counted(spare, "machine")) + ": " + weakest.text();
     }
   }
@@ -281,7 +281,7 @@ class Judge {
   void judge_backups() {
     verdict_.restore_ms = all_.restore_ms;
     if (all_.restore_ms == 0) {
-      verdict_.restore = "no backup is known; only 'holdfast backup --follow' reports here";
+      verdict_.restore = "no backup is known (only continuous backups are shown here)";
       return;
     }
     const std::time_t seconds = all_.restore_ms / 1000;
@@ -460,7 +460,7 @@ void write_verdict(const StatusVerdict& verdict, JsonWriter& json) {
     json.at("restore_ms");
     verdict.restore_ms == 0 ? json.null() : json.value(verdict.restore_ms);
     json.field("serves", verdict.serves);
-    json.field("may_fail", verdict.may_fail);
+    json.field("can_lose", verdict.can_lose);
     json.field("restore", verdict.restore);
     json.at("causes").list(verdict.causes,
                            [&](const Cause& cause) { json.object([&] { write_cause(cause); }); });

@@ -32,7 +32,7 @@ struct StatusVerdict {
   Service service = Service::kNone;
   size_t spare_machines = 0;  // so many may fail, whichever they are, and it still serves
   int64_t restore_ms = 0;     // the newest moment that a continuous backup has; 0: none is known
-  std::string serves, may_fail, restore;  // the same three in words
+  std::string serves, can_lose, restore;  // the same three in words
   std::vector<Cause> causes;              // the notices come last
 };
 

@@ -442,7 +442,7 @@ def test_status_says_that_nodes_serve_although_the_coordinators_lost_their_data(
                 said = wait_for("the advice", lambda name=name: "mount their disks" in (
                     text := status(cluster, name)[1]) and text)
                 check(said.startswith(f"serves    {serves}"), said)
-                check("may fail  no machine" in said and "Start as many" not in said, said)
+                check("can lose  no machine" in said and "Start as many" not in said, said)
             check(not any("change requested" in server.log() for server in coordinators),
                   "a question was logged as a change")
             check_equal(c("INCR", "k"), 2)

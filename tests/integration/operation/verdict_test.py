@@ -57,21 +57,21 @@ def test_a_cluster_from_init():
         install(site, "cluster")
         first, second = status_on(site, HOSTS[0]), status_on(site, HOSTS[1])
         told = saying(first, "all is well")
-        check(told.startswith("serves    yes\nmay fail  1 machine: "), told)
+        check(told.startswith("serves    yes\ncan lose  1 machine: "), told)
         check("only its share of the keys" in told, told)
 
         site.shell("ssh 10.0.0.1 systemctl stop holdfast@c1 holdfast@s1")
-        told = saying(second, "serves    yes\nmay fail  no machine", "1 problem;",
+        told = saying(second, "serves    yes\ncan lose  no machine", "1 problem;",
                       "machine 10.0.0.1 does not answer: coordinator 1 and storage node 11")
         check(re.search(r"holdfast replace 10\.0\.0\.1 NEW --host 10\.0\.0\.[23]\n", told), told)
         check("       sudo systemctl restart" in saying(first, "1 problem;"), "it asks the others")
         site.shell(command_in(told, "systemctl"))
-        saying(second, "may fail  1 machine", "all is well")
+        saying(second, "can lose  1 machine", "all is well")
 
         wait_for("a coordinator to go", lambda: site.shell(
             "ssh 10.0.0.1 holdfast cli -e -h 10.0.0.1 -p 6379 coordinator remove 3"), WAIT_S)
         site.shell("ssh 10.0.0.3 systemctl stop holdfast@c3")
-        told = saying(first, "may fail  no machine", "has only 2 coordinators", "\n1 notice;")
+        told = saying(first, "can lose  no machine", "has only 2 coordinators", "\n1 notice;")
         check_equal(command_in(told, "replace"), "holdfast replace 10.0.0.3 NEW")
         site.shell("ssh 10.0.0.1 holdfast status")
         site.shell("ssh 10.0.0.1 holdfast status --strict", expect=1)
@@ -97,7 +97,7 @@ def test_a_group_from_init():
         site.shell("ssh 10.0.0.2 'kill -KILL $(cat /run/holdfast@member2.pid)'")
         site.shell("ssh 10.0.0.2 rm -r /var/lib/holdfast/member2 /run/holdfast@member2.pid")
         site.shell(command_in(saying(first, "serves    yes", "member 2"), "systemctl"))
-        saying(first, "may fail  1 machine", "all is well")
+        saying(first, "can lose  1 machine", "all is well")
 
         check("Connection refused" in site.shell("ssh 10.0.0.1 holdfast cli flushall", expect=1),
               "only status chooses the deployment by itself")
@@ -159,7 +159,7 @@ def test_a_silent_backup():
         check("restore   to 2023-11-14 22:13:20 UTC" in told, told)
         c("NOTICE", "SET", "backup", "/it's here", "db1", 0, 0)
         told = status(server.port, expect=0)
-        check("has been silent" in told and "all is well" not in told, told)
+        check("here' stopped" in told and "all is well" not in told, told)
         verdict = json.loads(status(server.port, "--strict", "--json", expect=1))["verdict"]
         check_equal((verdict["service"], verdict["spare_machines"], verdict["restore_ms"]),
                     ("all", 0, 1_700_000_000_000))

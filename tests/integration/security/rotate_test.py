@@ -84,7 +84,7 @@ def rotate_and_rebuild(shape, ports, processes):
         direct = logged_in(at(HOSTS[2], ports[-1]), first, name="direct")
         worker("SET", "k", "before")
         said = site.shell(login + "holdfast rotate --host db2.example")
-        check(f"works at {processes} " in said and "holdfast-setup/password" in said, said)
+        check(f"accepted by {processes} " in said and "holdfast-setup/password" in said, said)
         second = saved()
         check_equal((takers(first), takers(second)), (everywhere, everywhere))
         check_equal((setup / "password").stat().st_mode & 0o077, 0, "what others may do")
@@ -96,7 +96,7 @@ def rotate_and_rebuild(shape, ports, processes):
         moved("WATCH", "k")
         said = site.shell(login + "holdfast rotate --host fd00::3 --port 6379")
         check_equal(saved(), second, "the password after a second run")
-        still, ended = said.split("have ended")
+        still, ended = said.split("ended recently")
         check("old password: 2\n" in still and "(worker) at gateway" in still, said)
         check("(direct) at " in still and "(cron) at gateway" in ended, said)
 

@@ -34,7 +34,7 @@ TEST_CASE("verdict: the weakest quorum says how many machines may fail") {
   CHECK(judge(cluster_of(4, 4), {}).spare_machines == 1);
   CHECK(judge(cluster_of(3, 3), {}).causes.empty());
   const StatusVerdict two = judge(cluster_of(3, 2), {});
-  CHECK(two.may_fail == "no machine: the cluster needs 2 of its 2 coordinators, and has 2");
+  CHECK(two.can_lose == "no machine: the cluster needs 2 of its 2 coordinators, and has 2");
   REQUIRE(two.causes.size() == 1);
   CHECK(two.causes[0].is_notice);
 }

@@ -178,12 +178,12 @@ function badge(text, isGood) {
   document.title = `${text}: Holdfast`;
 }
 
-function showVerdict({service, serves, may_fail: mayFail, restore, causes}) {
+function showVerdict({service, serves, can_lose: canLose, restore, causes}) {
   const notices = causes.filter((cause) => cause.notice).length, problems = causes.length - notices;
   badge([problems > 0 && plural(problems, 'problem', 'problems'), notices > 0 && plural(notices, 'notice', 'notices')]
     .filter(Boolean).join(', ') || 'All is well', causes.length === 0);
   fill('verdict', tile('Serves', serves, {class: service === 'all' ? 'good' : 'bad'}),
-    tile('May fail', mayFail), tile('Restore', restore));
+    tile('Can lose', canLose), tile('Restore', restore));
   fill('problems', causes.map((cause) => el('li', {},
     cause.title && el('h2', {}, cause.title), el('b', {}, cause.reports.join('\n')), cause.advice,
     cause.steps.map((step) => el('p', {}, `${step.purpose}: `, el('code', {}, step.command))))));
