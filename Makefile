@@ -239,6 +239,12 @@ $(B)/holdfast-static.o: $(STATIC_INPUT) $(SYSROOT)/complete
 $(B)/unit_tests: $(REPLACING) $(LIB_OBJ) $(TEST_OBJ)
 	$(link) $(if $(REPLACING),-Xlinker --allow-multiple-definition)
 
+# `make test` has the unit tests of the layers that keep the data. The others take as long again to compile.
+CORE_TESTS := $(addprefix tests/unit/,base coord engine history replica store)
+CORE_TEST_OBJ := $(call objects,$(filter $(CORE_TESTS:=/%) tests/support/%,$(TEST_SRC)))
+$(B)/core_tests: $(LIB_OBJ) $(CORE_TEST_OBJ)
+	$(link)
+
 SIMULATED := $(call objects,$(wildcard tests/support/sim/*.cc))
 SIM_OBJ := $(SIMULATED) $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/history/*.cc))
 $(B)/sim: $(LIB_OBJ) $(SIM_OBJ)
@@ -250,8 +256,8 @@ $(B)/sim_protocol: $(LIB_OBJ) $(patsubst %,$(T)/tests/sim/%.o,protocol_main prot
 $(B)/power_cut: $(LIB_OBJ) $(SIMULATED) $(T)/tests/crash/power_cut.o
 	$(link)
 
-test-programs: $(call longest_first,$(addprefix tests/,unit/server unit/replica sim unit/node),$(TEST_OBJ) $(SIM_OBJ)) \
-  $(B)/unit_tests $(B)/sim $(B)/power_cut
+test-programs: $(call longest_first,$(addprefix tests/,unit/replica sim unit/coord unit/store),$(CORE_TEST_OBJ) $(SIM_OBJ)) \
+  $(B)/core_tests $(B)/sim $(B)/power_cut
 
 # The cost test alone, with a server whose basic blocks and copies report to tests/cost/count_steps.cc.
 COUNTED := $(addprefix src/,base engine json options replica resp script search server server/commands store)
@@ -343,11 +349,11 @@ run: build-all ## build and start a durable server on 127.0.0.1:6380, with its d
 demo: build-all ## a small cluster loses its primary under load, and no acknowledged write
 	@exec build/holdfast demo
 
-test: ## the quick unit tests, the simulator, power cuts, and the promises of the README; needs no root
+test: ## the unit tests of storage and replication, the simulator, power cuts, and the promises of the README; needs no root
 	@scripts/deps.sh --test
 	@scripts/test.sh
 
-ci: deps test ## what a change must pass: also lint, sanitizers, clients, the manual, an upgrade and a rehearsal
+ci: deps test ## what a change must pass: also all unit tests, lint, sanitizers, clients, the manual, an upgrade and a rehearsal
 	@scripts/test.sh --ci
 
 test-all: deps ## what a release must pass: `make ci` and all the rest; it goes on where it stopped, or runs the steps in ONLY

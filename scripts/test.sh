@@ -29,7 +29,7 @@ for_everybody() {
   has_failed build-tests && return 1
   meanwhile simulations
   step power-cuts build/release/power_cut --states 3000
-  step unit unit_tests build/release/unit_tests -tse=slow
+  step core-unit unit_tests build/release/core_tests -tse=slow
   finish
 }
 
@@ -59,7 +59,7 @@ for_a_change() {
   step upgrade upgrade
   step rehearsal tests/rehearsal/run.sh group
   finish
-  step slow-unit unit_tests build/release/unit_tests -ts=slow
+  step unit all_unit_tests
   step asan-unit asan_unit_tests
 }
 
@@ -85,6 +85,10 @@ in_memory() {  # in_memory COMMAND...
     return
   fi
   TMPDIR=/dev/shm unshare --mount sh -c 'mount -t tmpfs tmpfs "$TMPDIR" && exec "$@"' sh "$@"
+}
+
+all_unit_tests() {
+  "${make[@]}" -j"$jobs" build/release/unit_tests && unit_tests build/release/unit_tests
 }
 
 asan_unit_tests() {
