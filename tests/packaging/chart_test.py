@@ -14,7 +14,7 @@ import time
 from control_plane import ControlPlane, is_ready
 from fixtures.certificates import Authority
 from fixtures.harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
-from pods import CHART, Kube, expand, make_network, render
+from pods import CHART, NAMES, Kube, expand, make_network, render
 
 LONGEST_PAUSE = 1.0
 TOO_LONG = []  # steps with a longer pause
@@ -359,7 +359,8 @@ class Release:
     def ask_sentinel(self, pod):
         with self.connect((pod.address, pod.ports["sentinel"]), 5) as sentinel:
             host, port = sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
-        with contextlib.suppress(OSError), self.connect((host.decode(), int(port)), 5) as master:
+        address = NAMES[host.decode()]  # Only pods ask the name server.
+        with contextlib.suppress(OSError), self.connect((address, int(port)), 5) as master:
             return master("ROLE")[0] == b"master"
 
     def start_and_survive(self, *sets):
