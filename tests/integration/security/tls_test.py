@@ -139,6 +139,18 @@ def test_tools():
         check("Only TLS is taken" in answer(*status), "plain text")
 
 
+def test_a_tool_that_is_suspended_during_its_handshake_goes_on():
+    with authority() as ca, Server(*ca.options()) as server:
+        server.process.send_signal(signal.SIGSTOP)
+        words = [BINARY, "cli", "-p", server.port, *ca.flags(), "PING"]
+        with subprocess.Popen([str(word) for word in words], stdout=subprocess.PIPE) as tool:
+            for each in [signal.SIGSTOP, signal.SIGCONT] * 10:
+                time.sleep(0.03)
+                tool.send_signal(each)
+            server.process.send_signal(signal.SIGCONT)
+            check_equal(tool.stdout.read(), b"PONG\n")
+
+
 def test_names_are_checked_only_on_request():
     with authority() as ca, Server(*ca.options()) as source, \
             Server(*ca.options(), "tls.links=yes", "tls.check_names=yes") as server, \
