@@ -190,6 +190,8 @@ def keep_a_database(uri, fill, disturb=lambda: None):
             run("sqlite3", database, "create table t (n integer primary key, v text)")
             rows = fill(lambda i: run("sqlite3", database,
                                       f"insert into t values ({i}, hex(randomblob(5000)))"))
+            # umount flushes nothing while another test's mount namespace has a copy of the mount.
+            run("sync", "--file-system", database)
             run("umount", f"{directory}/fs")
             run("losetup", "-d", loop)
             loop = None
