@@ -102,11 +102,16 @@ def test_a_failure_is_told_and_the_dead_stay_listed(how):
     with Group(sentinels=True) as group:
         lost = settled(group)
         one, other = group.ports.keys() - {lost}
-        with Client(group.sentinels[one]) as listener:
-            listener("PSUBSCRIBE", "*")
+        with Client(group.sentinels[one]) as first, Client(group.sentinels[other]) as second:
+            listeners = {one: first, other: second}
+            for listener in listeners.values():
+                listener("PSUBSCRIBE", "*")
             group.servers[lost].process.send_signal(how)
-            lines = events_until(listener, "+switch-master")
+            told = {node: events_until(each, "+switch-master") for node, each in listeners.items()}
         group.kill(lost)
+        # The other Sentinel may hear of the successor's claim before it misses the old master.
+        successor = told[one][-1].split()[-1]
+        lines, = (told[node] for node in told if str(group.gateways[node]) == successor)
         master = f"master mymaster 127.0.0.1 {group.gateways[lost]}"
         check(f"+sdown {master}" in lines and f"+odown {master} #quorum 1/1" in lines, lines)
         group.servers[other].stop()
