@@ -193,7 +193,10 @@ eventually listens_to_sentinel 10.0.0.1 jobs 2
 # The tool waits for a machine that is cut off, and so can be killed half way.
 ssh 10.0.0.3 ip link set eth0 down
 applications_are_served
+# Without this entry, the kernel would end that wait whenever its search for the machine fails.
+ip neighbour replace 10.0.0.3 lladdr 02:00:00:00:00:00 dev switch
 kill_when '! cmp holdfast-setup/password forgotten-copy/password' rotate --host 10.0.0.1
+ip neighbour delete 10.0.0.3 dev switch
 holdfast rotate --host 10.0.0.1
 HOLDFAST_PASSWORD=$(cat holdfast-setup/password)
 # The second step ends a moment after the revocation, so a pause holds it at that point.
