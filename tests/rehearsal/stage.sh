@@ -80,14 +80,25 @@ refuses() {  # refuses PASSWORD HOST...: at each port that takes a login
   done
 }
 
-# Ends the pause of the host at which `rotate` waits. Fails unless that revokes the password, as it
+accepts() { HOLDFAST_PASSWORD=$1 holdfast cli -h "$2" ping; }  # accepts PASSWORD HOST
+
+# Kills `rotate` after the deployment has taken its change, and before it has read the reply. It
+# would end a moment later, so a pause holds the change back until the tool stands still.
+kill_rotate_when() {  # kill_rotate_when CHECK ARGUMENT...: CHECK gets a host as its last word
+  local host hosts=(10.0.0.{1,2})
+  for host in "${hosts[@]}"; do holdfast cli -h "$host" client pause 150000 write; done
+  kill_when "let_change_pass ${1@Q} ${hosts[*]}" rotate "${@:2}"
+  for host in "${hosts[@]}"; do holdfast cli -h "$host" client unpause; done
+}
+
+# Ends the pause of the host at which `rotate` waits. Fails unless that makes the change, as it
 # does if the host is the primary.
-let_revocation_pass() {  # let_revocation_pass PASSWORD HOST...
+let_change_pass() {  # let_change_pass CHECK HOST...
   local host try
   for host in "${@:2}"; do
     says 'name=holdfast-rotate .*flags=b' holdfast cli -h "$host" client list || continue
     holdfast cli -h "$host" client unpause
-    for ((try = 0; try < 20; try++)); do refuses "$1" "$host" && return; sleep 0.2; done
+    for ((try = 0; try < 20; try++)); do eval "$1 $host" && return; sleep 0.2; done
   done
   return 1
 }

@@ -190,19 +190,12 @@ revoked=$HOLDFAST_PASSWORD
 cp -rp holdfast-setup forgotten-copy
 eventually listens_to_sentinel 10.0.0.1 cache 1
 eventually listens_to_sentinel 10.0.0.1 jobs 2
-# The tool waits for a machine that is cut off, and so can be killed half way.
-ssh 10.0.0.3 ip link set eth0 down
+ssh 10.0.0.3 ip link set eth0 down    # This machine misses both steps.
 applications_are_served
-# Without this entry, the kernel would end that wait whenever its search for the machine fails.
-ip neighbour replace 10.0.0.3 lladdr 02:00:00:00:00:00 dev switch
-kill_when '! cmp holdfast-setup/password forgotten-copy/password' rotate --host 10.0.0.1
-ip neighbour delete 10.0.0.3 dev switch
-holdfast rotate --host 10.0.0.1
+kill_rotate_when 'accepts "$(cat holdfast-setup/password.new)"' --host 10.0.0.1
+says 'rotation is under way' holdfast rotate --host 10.0.0.1
 HOLDFAST_PASSWORD=$(cat holdfast-setup/password)
-# The second step ends a moment after the revocation, so a pause holds it at that point.
-for host in 10.0.0.{1,2}; do holdfast cli -h $host client pause 150000 write; done
-kill_when 'let_revocation_pass "$revoked" 10.0.0.{1,2}' rotate --revoke --host 10.0.0.1
-for host in 10.0.0.{1,2}; do holdfast cli -h $host client unpause; done
+kill_rotate_when 'refuses "$revoked"' --revoke --host 10.0.0.1
 eventually refuses "$revoked" 10.0.0.1
 ssh 10.0.0.3 ip link set eth0 up
 eventually holdfast status --host 10.0.0.1
