@@ -81,12 +81,20 @@ def test_kill_of_each_process_loses_nothing():
         check_equal(server.client()("MGET", *names), [name.encode() for name in names])
 
 
-def stop_while_loading(server, name):
-    """Kills node 1, and stops its successor with SIGSTOP before that has loaded its store."""
+def stop_while_loading(server, name, key):
+    """Kills node 1, and stops its successor with SIGSTOP before that has loaded its store.
+
+    Each attempt adds data to the slot of `key`, so that loading takes longer.
+    """
     def lines(text):
         return sum(text in line and "node-1" in line for line in server.log().splitlines())
 
-    for _ in range(10):
+    for attempt in range(6):
+        for batch in range(attempt + 1):
+            server.client()("EVAL", "for i = 1, 200000 do redis.call('SET', ARGV[1] .. i, 1) end",
+                            1, key, "{%s}%d%d" % (key, attempt, batch))
+        # A node loads only its checkpoint, and applies the rest of its log later.
+        wait_for("a checkpoint", lambda: server.client()("SAVE"))
         opened, loaded = lines("listening http"), lines("recovered")
         os.kill(children_of(server.process.pid)[name], signal.SIGKILL)
         wait_for("a new process", lambda: lines("listening http") > opened)
@@ -108,9 +116,7 @@ def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
         own, other = ([key for key in KEYS
                        if (f":{nodes.get_node_from_key(key).port} " in first) == wanted][0]
                       for wanted in (True, False))
-        server.client()("EVAL", "for i = 1, 200000 do redis.call('SET', ARGV[1] .. i, 1) end",
-                        1, own, "{%s}" % own)
-        pid = stop_while_loading(server, "holdfast-1")
+        pid = stop_while_loading(server, "holdfast-1", own)
         check_equal(get(http, "/ready"),
                     (503, "not ready: process node-1 is not serving its keys\n"))
         for _ in range(20):
