@@ -76,7 +76,9 @@ def test_in_a_group(inside):
         send_transaction(c, [("INCR", "{a}count"), *prepare(c, 12 if inside else 30)])
         check_blamed(c)
         check_equal(c("INCR", "{a}count"), 1)
-        check(group.primary() != first, "a failover")
+        # The old primary may still compute, or not know yet that it was replaced.
+        roles = [group.shard(n)["role"] for n in group.servers if n != first]
+        check(b"primary" in roles, f"a failover: {roles}")
         group.kill(first)
 
 
