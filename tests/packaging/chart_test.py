@@ -358,7 +358,10 @@ class Release:
 
     def ask_sentinel(self, pod):
         with self.connect((pod.address, pod.ports["sentinel"]), 5) as sentinel:
-            host, port = sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+            named = sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        if named is None:  # A pod that has just started knows no master yet.
+            return False
+        host, port = named
         address = NAMES[host.decode()]  # Only pods ask the name server.
         with contextlib.suppress(OSError), self.connect((address, int(port)), 5) as master:
             return master("ROLE")[0] == b"master"
