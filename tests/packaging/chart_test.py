@@ -349,6 +349,7 @@ class Release:
     def lose(self, pod, volume=False):
         """The pod comes back elsewhere, and its name leads to the old address for a while."""
         pod.vanish()
+        check(pod.address not in dict(self.kube.endpoints(self.name)), "a dead pod in the service")
         if volume:
             shutil.rmtree(self.kube.directory / f"data-{pod.name}")
         self.wait_for_writes()

@@ -196,6 +196,7 @@ class Pod:
 
     def vanish(self):
         """As when its machine fails: no connection is closed, and its address stays silent."""
+        self.ending = True  # A probe that is under way keeps `ready` true until its timeout.
         run("ip", "link", "set", self.link, "down")
         self.process.kill()
         self.process.wait()
