@@ -151,6 +151,21 @@ TEST_CASE("elected core: a leader that slept hears its members again before it r
   CHECK_FALSE(f.core->serving());
 }
 
+TEST_CASE("elected core: a leader that slept just after its election waits for first answers") {
+  CoreFixture f(3);
+  f.start_elected();
+  f.tick(1000 * kMs);
+  f.receive(2, 1, Vote{true, true});
+  f.receive(2, 1, Vote{false, true});
+  REQUIRE(f.core->serving());
+  f.sleep(2000 * kMs);
+  CHECK(f.core->serving());
+  f.tick(200 * kMs);
+  CHECK(f.core->serving());
+  f.tick(100 * kMs);
+  CHECK_FALSE(f.core->serving());
+}
+
 TEST_CASE("elected core: a follower that slept hears its leader again before it campaigns") {
   CoreFixture f(3);
   f.start_elected();
