@@ -83,6 +83,7 @@ void Access::adopt_users(const SharedState& before, bool catching_up) {
     if (name != "default")
       acl_.remove(name, [this](AclUser& user) { close_clients_of(user, nullptr); });
   };
+  const bool was_open = acl_.default_is_open();
   SharedState::Entries users = shared_.users;
   if (before.users.contains("default") && !users.contains("default")) {
     Acl own(clients_.commands());
@@ -110,7 +111,7 @@ void Access::adopt_users(const SharedState& before, bool catching_up) {
       continue;
     }
     acl_.put(name, rules, [&](const AclUser& user, const AclUser& was) {
-      if (catching_up && lost_a_login(user, was)) close_clients_of(user, nullptr);
+      if (catching_up && lost_a_login(user, was)) close_logins_of(user, was_open);
       close_if_lost_channels(user, was, nullptr);
     });
   }
@@ -237,6 +238,15 @@ void Access::log_out(FrontClient& client, FrontClient* caller) {
 void Access::close_clients_of(const AclUser& user, FrontClient* caller) {
   for (FrontClient& client : clients_.all_as<FrontClient>()) {
     if (client.user == &user) log_out(client, caller);
+  }
+}
+
+// A client that has yet to log in belongs to "default" too, but has nothing to lose unless that
+// user was open to all.
+void Access::close_logins_of(const AclUser& user, bool default_was_open) {
+  for (FrontClient& client : clients_.all_as<FrontClient>()) {
+    const bool was_let_in = client.authenticated || default_was_open;
+    if (client.user == &user && was_let_in) log_out(client, nullptr);
   }
 }
 

@@ -81,6 +81,7 @@ class Access {
   void close_revoked(const SharedState& before);
   void log_out(FrontClient& client, FrontClient* caller);
   void close_clients_of(const AclUser& user, FrontClient* caller);
+  void close_logins_of(const AclUser& user, bool default_was_open);
   Status load_configured_users(Acl* into) const;
   std::string read_file(std::string* text);
   // Closes the clients that listen to what their user, changed a moment ago, may not any more.

@@ -350,6 +350,31 @@ TEST_CASE("acl: load and save") {
       f.run({"ACL", "LOAD"}).starts_with("-ERR Error loading ACLs, opening file '/acl/users.acl"));
 }
 
+TEST_CASE("acl: a process that missed a change of password closes only those who were let in") {
+  for (const bool was_open : {false, true}) {
+    CAPTURE(was_open);
+    CommandFixture f([](Options& options) { options.resp_password = "old"; });
+    TestClient &member = f.connect(), &stranger = f.connect();
+    REQUIRE(member.run({"AUTH", "old"}) == "+OK\r\n");
+    REQUIRE(stranger.run({"PING"}).starts_with("-NOAUTH"));
+    if (was_open) {
+      REQUIRE(member.run({"ACL", "SETUSER", "default", "nopass"}) == "+OK\r\n");
+      REQUIRE(has(stranger.run({"SUBSCRIBE", "news"}), "subscribe"));
+    }
+
+    SharedState state;
+    state.revision = 1;
+    state.users["default"] = "on >new ~* &* +@all";
+    f.reactor().post([&] { f.server().adopt(state, true); });
+    f.advance_ms(10);
+    CHECK(member.closed());
+    REQUIRE(stranger.closed() == was_open);
+    if (was_open) continue;
+    CHECK(stranger.run({"AUTH", "old"}).starts_with("-WRONGPASS"));
+    CHECK(stranger.run({"AUTH", "new"}) == "+OK\r\n");
+  }
+}
+
 TEST_CASE("acl: without a file there is nothing to load or save") {
   CommandFixture f;
   for (const char* what : {"LOAD", "SAVE"}) {
