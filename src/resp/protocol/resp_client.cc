@@ -290,11 +290,15 @@ Status RespClient::begin_tls(const std::string& host) {
   set_dialled_host(ssl_.get(), host, true);
   SSL_set_fd(ssl_.get(), fd_);
   bool connected = false;
-  do {  // Ctrl-Z and fg interrupt a read from a socket that has a time limit.
+  while (true) {
     ERR_clear_error();
     errno = 0;
     connected = SSL_connect(ssl_.get()) == 1;
-  } while (!connected && errno == EINTR && ERR_peek_last_error() == 0);
+    if (connected || ERR_peek_last_error() != 0) break;
+    if (errno == EINTR) continue;  // Ctrl-Z and fg interrupt a read that has a time limit.
+    if (errno != EAGAIN) break;
+    if (const Status waits = note_silence(); !waits.ok()) return waits;
+  }
   const bool has_wrong_name = is_wrong_name(SSL_get_verify_result(ssl_.get()));
   if (connected) {
     if (has_wrong_name && credentials_.warns_of_names) warn_of_name(host, credentials_.options);

@@ -61,4 +61,15 @@ TEST_CASE("resp client: a late reply is not taken for that to the next question"
   ::close(server);
 }
 
+TEST_CASE("resp client: a server that is silent in the TLS handshake is called silent") {
+  const Port there;
+  REQUIRE(::listen(there.fd, 1) == 0);
+  ServerChoice server;
+  server.tls = true;
+  RespClient client(server.credentials().value());
+  client.wait_up_to(1);
+  const Status connected = client.connect("127.0.0.1", to_address(there.address).port);
+  CHECK(connected.message().ends_with(": no answer within 1 s"));
+}
+
 }  // namespace holdfast::resp_client_test
