@@ -296,7 +296,7 @@ Status Rotation::add() {
     return has_hash(process.hashes, hashes_.back()) ? "" : "does not accept the new password";
   };
   if (const Status confirmed = confirm(flaw, false); !confirmed.ok()) return confirmed;
-  say("Both passwords are now accepted by {}.", count_of_processes(survey_));
+  say("The new password is now accepted by {}.", count_of_processes(survey_));
   say_who_is_down();
   say_connections("\nConnections with the old password", survey_);
   if (!adds) say_last_uses(survey_);
