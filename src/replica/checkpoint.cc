@@ -110,7 +110,7 @@ void Checkpoint::begin() {
   // drops of databases may be newer: then nothing is written before they are committed (S3).
   start_ = state_();
   ++begun_count_;
-  cut_bytes_ = 0;
+  reshape_bytes_ = 0;
   writing_ = std::move(tracked_);
   tracked_ = DirtyKeys(!writing_.odd());
   slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
@@ -120,13 +120,21 @@ void Checkpoint::begin() {
   later(&Checkpoint::next_slice);
 }
 
-// Each checkpoint takes only a few tables, so that it soon ends and frees their memory.
-bool Checkpoint::cuts_instead(DbId db, Object& object, bool can_wait) {
+// Each checkpoint takes only a few values, so that it soon ends and frees their memory. Streams
+// come into memory for it, so all shards together must keep to the bound.
+bool Checkpoint::reshapes(DbId db, Object& object, bool can_wait) {
   constexpr uint64_t kShareOfLimit = 32;
-  if (stopped_ || engine_.out_of_space() || !parts_.wants_cut(object)) return false;
-  if (cut_bytes_ > keyspace_.parts().limit() / kShareOfLimit) return can_wait;
-  cut_bytes_ += object.memory();
-  parts_.cut(object);
+  if (stopped_ || engine_.out_of_space()) return false;
+  const bool cuts = parts_.wants_cut(object);
+  if (!cuts && !parts_.wants_whole(object)) return false;
+  const PartStore& store = keyspace_.parts();
+  if (reshape_bytes_ > (cuts ? store.limit() : store.share()) / kShareOfLimit) return can_wait;
+  reshape_bytes_ += object.memory();
+  if (cuts) {
+    parts_.cut(object);
+  } else {
+    parts_.make_whole(object);
+  }
   rewrite(db, keyspace_.key(object.key()), object.ref());
   return true;
 }

@@ -103,11 +103,11 @@ class Checkpoint : private RecordOwner {
   void rewrite(DbId db, const KeyRef& key, RecordRef ref) {
     move_record(keyspace_, db, key, ref, {}, committed_.last.seq, &tracked_);
   }
-  // Called for a value that is about to leave memory. True: it stays, because it is a hash or set
-  // that is cut into pages instead, which can leave after the next checkpoint.
+  // Called for a value that is about to leave memory. True: it stays until the next checkpoint
+  // has given it a better shape: a hash or set is cut into pages, and a short stream is made whole.
   // `can_wait`: it also stays if its turn has not come yet.
-  bool cuts_instead(DbId db, Object& object, bool can_wait = true);
-  bool has_cuts() const { return cut_bytes_ > 0; }
+  bool reshapes(DbId db, Object& object, bool can_wait = true);
+  bool has_reshapes() const { return reshape_bytes_ > 0; }
 
   // While the keyspace shows only what is committed, as at a start and on a follower: objects may
   // be newer than what was applied, and need not wait for it.
@@ -220,7 +220,7 @@ class Checkpoint : private RecordOwner {
   std::vector<std::string> large_image_;    // what was encoded of it
 
   PartsWriter parts_;
-  uint64_t cut_bytes_ = 0;  // of the tables that cuts_instead() has left for the next one
+  uint64_t reshape_bytes_ = 0;  // of the values that reshapes() has left for the next one
 
   std::vector<Object*> looked_at_;  // by the last look()
 

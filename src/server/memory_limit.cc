@@ -156,11 +156,11 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
   Checkpoint& checkpoint = shard.checkpoint();
   const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [&](DbId db, Object& object) {
     const bool is_wanted = wanted_.bytes > 0 && object.key() == wanted_.key;
-    if (!checkpoint.cuts_instead(db, object, can_wait)) return is_wanted;
+    if (!checkpoint.reshapes(db, object, can_wait)) return is_wanted;
     if (is_wanted) wanted_ = {};
     return true;
   });
-  if (freed > 0 || checkpoint.has_cuts()) {
+  if (freed > 0 || checkpoint.has_reshapes()) {
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
@@ -182,7 +182,8 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
                       reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
   // A checkpoint covers only what is committed, and the rest may wait long for other members.
   const bool covers_more = shard.commit_seq() > checkpoint.finished_seq();
-  if (checkpoint.has_cuts() || (covers_more && (fruitless || much) && !futile)) checkpoint.start();
+  if (checkpoint.has_reshapes() || (covers_more && (fruitless || much) && !futile))
+    checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
   // The buffers of reads count as data until they have arrived.
   const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;

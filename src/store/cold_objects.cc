@@ -140,13 +140,16 @@ uint64_t ColdObjects::cool_some(const std::function<bool(DbId, Object&)>& may_go
   const DbId db = hand_db_;
   hand_cursor_ = keyspace_.scan(db, hand_cursor_, [&](Object* object) {
     if (!object->has_ref() || object->cold() || value_size(*object) < kMinBytes) return;
-    if (has_pages(keyspace_.parts().head(object->ref()))) return;
+    // A stream in pages cannot leave, but may be made whole so that its groups can.
+    const PartStore::StoredHead* head = keyspace_.parts().head(object->ref());
+    const bool is_paged = has_pages(head);
+    if (is_paged && head->groups_bytes == 0) return;
     // Such a hash may be cut, but not leave whole: nobody would know when its fields are due.
     const bool has_expiring_fields = Keyspace::may_track_fields(*object) &&
                                      hash_place_in_keyspace(object->collection()) != UINT32_MAX;
     if (object->used()) {
       object->set_used(false);
-    } else if (may_go(db, *object) && !has_expiring_fields) {
+    } else if (may_go(db, *object) && !is_paged && !has_expiring_fields) {
       candidates_.push_back(object);
     }
   });

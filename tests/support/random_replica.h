@@ -57,7 +57,7 @@ struct RandomReplica {
     require_format(shard.engine(), StoreFormat::kOf03);
     keyspace.parts().set_memory(1 << 30, 1 << 30);
     shard.cold_values().cool(UINT64_MAX, 1'000'000, [this](DbId db, Object& object) {
-      return shard.checkpoint().cuts_instead(db, object);
+      return shard.checkpoint().reshapes(db, object);
     });
   }
 

@@ -61,15 +61,25 @@ void PartsWriter::cut(Object& object) const {
       {Encoding::kPaged, new PagedTable(object.type(), object.collection(), keyspace_.limits())});
 }
 
-// The groups of a stream in parts stay in memory. If those of short streams take too much of it,
-// these become whole again, so that they can leave it.
-void PartsWriter::prepare_pages(DbId db, Object& object) {
+// A stream is chosen only once, because it stays in pages if one of them is damaged.
+bool PartsWriter::wants_whole(const Object& object) const {
   constexpr uint64_t kWorthBytes = 2 << 10;
+  if (!keyspace_.parts().is_overfull()) return false;
+  if (groups_memory(object, keyspace_.limits()) <= kWorthBytes) return false;
+  const PartsHome* home = any_pages_of(object)->home();
+  return home != nullptr && !home->becomes_whole;
+}
+
+void PartsWriter::make_whole(Object& object) const {
+  any_pages_of(object)->home()->becomes_whole = true;
+}
+
+void PartsWriter::prepare_pages(DbId db, Object& object) {
   const CollectionLimits& limits = keyspace_.limits();
   Parts* pages = wants_pages(object) ? any_pages_of(object) : pages_of(object, limits);
   if (pages == nullptr) return;
   const bool first = pages->home() == nullptr;
-  if (!first && keyspace_.parts().is_overfull() && groups_memory(object, limits) > kWorthBytes) {
+  if (!first && pages->home()->becomes_whole && pages->bytes() < limits.large_bytes) {
     try {
       return keyspace_.garbage().add(leave_parts(object, limits));
     } catch (const ValueUnreadable&) {

@@ -32,6 +32,10 @@ class PartsWriter {
   bool wants_cut(const Object& object) const;
   // Begins that, and prepare() goes on with it. REQUIRES: wants_cut().
   void cut(Object& object) const;
+  // Whether a short stream should leave its pages, so that its groups can leave memory.
+  bool wants_whole(const Object& object) const;
+  // Has prepare() do that. REQUIRES: wants_whole().
+  void make_whole(Object& object) const;
   // A step towards parts that are worth writing. False: the object has them, or needs none.
   bool prepare(DbId db, Object& object);
 

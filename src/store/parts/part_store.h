@@ -80,6 +80,7 @@ class PartStore {
   bool is_stuck() const { return is_stuck_; }
   void set_stuck(bool is_stuck) { is_stuck_ = is_stuck; }
   uint64_t limit() const { return memory_limit_; }
+  uint64_t share() const { return share_; }
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
   // While one of these lives, pages that would take half of memory.limit are not loaded:

@@ -25,8 +25,9 @@ struct PartsHome {
   PartStore* store;  // null: the records are gone, with their database
   DbId db;
   ObjectType type;
-  std::string key;        // that the records have; a rename does not change it
-  std::string value_key;  // that the value had at its last checkpoint
+  std::string key;             // that the records have; a rename does not change it
+  std::string value_key;       // that the value had at its last checkpoint
+  bool becomes_whole = false;  // The next checkpoint of the value takes it out of parts.
 };
 
 class Parts : public std::enable_shared_from_this<Parts> {
@@ -41,6 +42,7 @@ class Parts : public std::enable_shared_from_this<Parts> {
   uint64_t bytes() const { return bytes_; }
   // Null until a part is to be written.
   const PartsHome* home() const { return home_.get(); }
+  PartsHome* home() { return home_.get(); }
   // The size of a full page, and that of a short one at an end of a queue. Both are 0 unless pages
   // leave memory: then no push or pop should cost a full one.
   size_t full_page_bytes() const;

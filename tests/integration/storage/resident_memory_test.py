@@ -418,12 +418,13 @@ def test_pending_entries_cost_what_changes():
                 check_equal((c("DEBUG", "DIGEST"), c("XPENDING", "jobs", "g")), digest)
 
 
-def test_short_streams_with_pending_entries_leave_memory():
+@pytest.mark.parametrize("count, size", [(2500, 100), (1500, 500)])
+def test_short_streams_with_pending_entries_leave_memory(count, size):
     add = "for i = 1, 300 do redis.call('XADD', KEYS[1], i, 'job', ARGV[1]) end"
-    streams = range(2500)
+    streams = range(count)
     with Server("memory.limit=32mb") as server:
         with server.client() as c:
-            send(c, (("EVAL", add, 1, stream, NOISE[:100]) for stream in streams), 20)
+            send(c, (("EVAL", add, 1, stream, NOISE[:size]) for stream in streams), 20)
             for stream in streams:
                 c("XGROUP", "CREATE", stream, "g", 0)
                 c("EVAL", "redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', KEYS[1], '>')",

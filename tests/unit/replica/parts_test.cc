@@ -445,7 +445,7 @@ TEST_CASE("parts: the pages of a table take the place of its change log, but onl
     store.fill(ObjectType::kHash, 0, 1000);
     store.checkpoint();
     store.parts().set_memory(1 << 30, 1 << 30);
-    CHECK(!store.replica.shard.checkpoint().cuts_instead(0, store.large()));
+    CHECK(!store.replica.shard.checkpoint().reshapes(0, store.large()));
     store.cut_large();
     store.checkpoint();
     store.fill(ObjectType::kHash, 1000, 1001);

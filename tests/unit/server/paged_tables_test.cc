@@ -38,7 +38,7 @@ struct PagedServer : DiskServer {
     advance_ms(20);
     save();
     shard().cold_values().cool(UINT64_MAX, 1'000'000, [this](DbId db, Object& object) {
-      return shard().checkpoint().cuts_instead(db, object);
+      return shard().checkpoint().reshapes(db, object);
     });
     cool();
     run({"SMEMBERS", "few"});
