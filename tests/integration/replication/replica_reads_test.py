@@ -157,8 +157,11 @@ def test_the_primary_learns_which_keys_are_read_at_a_replica():
 def test_a_script_that_runs_long_goes_where_it_can_be_killed():
     with replica_of_group("script.busy_ms=100") as (group, replica, writer, reader):
         at_replica(group.ports[replica], reader, "EVAL", "return 1", 0)
+        primary = group.servers[group.primary()]
         reader.send("EVAL", "while true do end", 0)
-        wait_for("the script to be killed", lambda: writer.pipeline([("SCRIPT", "KILL")]) == ["OK"])
+        # A request that is under way in the primary's gateway when the script begins has to wait.
+        wait_for("the primary to be busy", lambda: "a script runs for long" in primary.log())
+        check_equal(writer("SCRIPT", "KILL"), "OK")
         check("killed" in str(reader.read()), "its client is told")
 
 
