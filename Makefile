@@ -3,7 +3,6 @@
 # Object files go to build/<flavor>/, and with ARCH=amd64 or ARCH=arm64 on the other processor to build/<arch>/<flavor>/.
 # Sources and tests are found by wildcard, so none is forgotten.
 
-CXX ?= g++
 JOBS ?= $(shell nproc)
 FLAVOR ?= release
 HOST_ARCH := $(if $(filter aarch64,$(shell uname -m)),arm64,amd64)
@@ -19,13 +18,17 @@ T := $(if $(filter release quick quick-asan mutant,$(FLAVOR)),$(dir $(B))plain,$
 SYSROOT := build/$(ARCH)/sysroot
 
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Werror
-CXXFLAGS := -std=c++20 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(if $(CROSS),$(SYSROOT))/usr/include/lua5.1 -MMD -MP -pthread
+CXXFLAGS := -std=c++23 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(if $(CROSS),$(SYSROOT))/usr/include/lua5.1 -MMD -MP -pthread
 # Without the name of this directory in the object files, ccache can give them to any clone.
 CXXFLAGS += -fdebug-prefix-map=$(CURDIR)=.
 CCACHE ?= $(shell command -v ccache)
-# ccache, the lint and old releases are kept in the user's cache, or here if that cannot be written.
+# ccache, the lint, compilers and old releases are kept in the user's cache, or here if that cannot be written.
 export XDG_CACHE_HOME := $(shell cache=$${XDG_CACHE_HOME:-$$HOME/.cache}; \
   mkdir -p "$$cache" 2>/dev/null && [ -w "$$cache" ] && echo "$$cache" || echo "$(CURDIR)/build/cache")
+GCC := $(shell XDG_CACHE_HOME='$(XDG_CACHE_HOME)' scripts/gcc.sh $(if $(CROSS),$(TRIPLET)))
+ifeq ($(origin CXX),default)
+CXX := $(GCC)
+endif
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
@@ -44,7 +47,7 @@ CXXFLAGS += -fsigned-char -ffp-contract=off -Wno-psabi
 endif
 # Programs for the other processor are all static, so an emulator needs nothing else to run them.
 ifdef CROSS
-CXX := $(TRIPLET)-g++
+CXX := $(GCC)
 unexport CXX
 CXXFLAGS += --sysroot=$(SYSROOT)
 LDFLAGS := $(STATIC_LDFLAGS)
@@ -61,6 +64,9 @@ $(T)/tests/support/sim/%.o: PLAIN += -O2
 # Clang compiles without optimisation in half of gcc's time. Warnings are left to gcc, and the other
 # options let it use Debian's fmt.
 CLANG := clang++-22 -w -fclang-abi-compat=15 -DFMT_CONSTEVAL= -fpch-instantiate-templates -Xclang -fno-pch-timestamp
+# Clang's objects are linked with gcc's, so it must use the same standard library.
+WITH_LIBSTDCXX = --gcc-install-dir=$(dir $(shell $(GCC) -print-libgcc-file-name)) \
+  -Wl,-rpath,$(dir $(realpath $(shell $(GCC) -print-file-name=libstdc++.so)))
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
 
 # Line numbers take time to compile, and do not change the code. DEBUG=-g1 adds them to a release.
@@ -80,7 +86,7 @@ else ifeq ($(FLAVOR),asan)
 CXXFLAGS += -O1 $(SANITIZE) -Wno-maybe-uninitialized
 LDFLAGS += $(SANITIZE)
 else ifeq ($(FLAVOR),quick-asan)
-CXX := $(CLANG)
+CXX := $(CLANG) $(WITH_LIBSTDCXX)
 CXXFLAGS += -O0 $(SANITIZE)
 LDFLAGS += $(SANITIZE)
 PRECOMPILED := $(B)/standard.h
@@ -88,18 +94,18 @@ else ifeq ($(FLAVOR),tsan)
 CXXFLAGS += -O1 -fsanitize=thread -Wno-maybe-uninitialized
 LDFLAGS += -fsanitize=thread
 else ifeq ($(FLAVOR),quick-tsan)
-CXX := $(CLANG)
+CXX := $(CLANG) $(WITH_LIBSTDCXX)
 CXXFLAGS += -O0 -fsanitize=thread
 LDFLAGS += -fsanitize=thread
 PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),mutant)
 CXXFLAGS += -O1 -DHOLDFAST_MUTANTS -Wno-maybe-uninitialized
 else ifeq ($(FLAVOR),fuzz)
-CXX := $(CLANG)
+CXX := $(CLANG) $(WITH_LIBSTDCXX)
 CXXFLAGS += -O1 $(SANITIZE) -fsanitize=fuzzer-no-link
 LDFLAGS += $(SANITIZE)
 else ifeq ($(FLAVOR),coverage)
-CXX := $(CLANG)
+CXX := $(CLANG) $(WITH_LIBSTDCXX)
 CXXFLAGS += -O0 -fprofile-instr-generate -fcoverage-mapping -mllvm -runtime-counter-relocation
 LDFLAGS += -fprofile-instr-generate
 PRECOMPILED := $(B)/standard.h
@@ -172,7 +178,7 @@ $(B)/standard.h: | $(PREPARED)
 
 $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
-	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D)
+	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D) '$(GCC)'
 	@touch $@
 
 # $(call update,COMMAND): the target gets the command's output, and stays untouched if it has that already.
@@ -275,7 +281,7 @@ build/wal_bench: $(B)/wal_bench
 	@ln -sf $(FLAVOR)/wal_bench $@
 
 # Each file in tests/programs is a client that is linked with hiredis.
-PROGRAM_CXX = $(CCACHE) $(CXX) -std=c++20 -I. -Isrc -O1 -g1 -fdebug-prefix-map=$(CURDIR)=. $(WARN) -Wno-conversion
+PROGRAM_CXX = $(CCACHE) $(CXX) -std=c++23 -I. -Isrc -O1 -g1 -fdebug-prefix-map=$(CURDIR)=. $(WARN) -Wno-conversion
 build/tests/%: tests/programs/%.cc
 	@mkdir -p $(@D)
 	@$(PROGRAM_CXX) -c -o $@.o $<
@@ -528,8 +534,9 @@ static: ## build/dist/holdfast-amd64 and -arm64: each is one file that runs on a
 	@$(call for_each_arch,static-program)
 
 toolchain:
-	@scripts/deps.sh --build debian-archive-keyring dpkg-dev $(if $(CROSS),g++-$(subst _,-,$(TRIPLET))) $(if $(filter amd64,$(ARCH)),nasm) \
+	@scripts/deps.sh --build debian-archive-keyring dpkg-dev $(if $(CROSS),gcc-$(subst _,-,$(TRIPLET)) libc6-dev-$(ARCH)-cross) $(if $(filter amd64,$(ARCH)),nasm) \
 	  $(if $(GUIDED),$(TRAINING_PACKAGES))
+	@$(if $(CROSS),scripts/gcc.sh --install $(TRIPLET) >/dev/null)
 
 static-program: toolchain
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/holdfast-static

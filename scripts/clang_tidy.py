@@ -21,7 +21,7 @@ PASSED = CACHE / "holdfast/lint"
 # Debian 12 and 13 both have it. Debian 12's default, 14, is half as fast and refuses valid code.
 TOOL = "clang-tidy-22"
 # This clang refuses the way in which Debian 13's fmt checks format strings. gcc still checks them.
-FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC",
+FLAGS = ["-std=c++23", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC",
          "-DFMT_CONSTEVAL=", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS"]
 # Directories whose files are programs.
 ALONE = ("tests/bench", "tests/fuzz", "tests/programs")
@@ -56,8 +56,16 @@ def tool_version() -> bytes:
     return subprocess.check_output([TOOL, "--version"])
 
 
+@functools.cache
+def standard_library() -> str:
+    """Returns the option with which clang reads the same standard headers as the build."""
+    gcc = subprocess.check_output([ROOT / "scripts/gcc.sh"], text=True).strip()
+    libgcc = subprocess.check_output([gcc, "-print-libgcc-file-name"], text=True).strip()
+    return f"--gcc-install-dir={os.path.dirname(libgcc)}"
+
+
 def fingerprint(paths: list[str]) -> str:
-    told = hashlib.sha256(repr((tool_version(), paths)).encode())
+    told = hashlib.sha256(repr((tool_version(), standard_library(), paths)).encode())
     for path in [".clang-tidy", "scripts/clang_tidy.py", *closure(paths)]:
         told.update((ROOT / path).read_bytes())
     return told.hexdigest()
@@ -70,8 +78,8 @@ def check(unit: str, paths: list[str]) -> str:
     source.write_text("".join(f'#include "{path}"\n' for path in paths))
     # The speed of a test is no matter.
     checks = ["--checks=-performance-*"] if unit.startswith("tests/") else []
-    done = subprocess.run([TOOL, "--quiet", *checks, str(source), "--", *FLAGS], cwd=ROOT,
-                          text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    command = [TOOL, "--quiet", *checks, str(source), "--", *FLAGS, standard_library()]
+    done = subprocess.run(command, cwd=ROOT, text=True, capture_output=True)
     return f"{done.stdout}{done.stderr}{unit}: status {done.returncode}" if done.returncode else ""
 
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs the packages of Debian 12 or 13 that building and testing Holdfast needs, if any is missing.
+# Installs the packages of Debian 12 or 13 that building and testing Holdfast needs, if any is missing,
+# and GCC 16 if the machine lacks it (see scripts/gcc.sh).
 # Usage: scripts/deps.sh [--list | [--build | --test] PACKAGE...]
 #   no argument: all that `make test-all` needs; --list only names them
 #   --build:     only what it takes to make the program, and the packages that are named
@@ -10,6 +11,8 @@ set -euo pipefail
 
 if [ "${1:-}" = --check ]; then
   cd "$(dirname "$0")/.."
+  command -v "$2" >/dev/null ||
+    { echo "not installed: GCC 16. \`make deps\` installs it, or says how to." >&2; exit 1; }
   scratch=$(mktemp -d)
   trap 'rm -rf "$scratch"' EXIT
   # Headers of x86 instructions come with the compiler, and ARM64 does without them.
@@ -25,7 +28,7 @@ if [ "${1:-}" = --check ]; then
 fi
 
 mapfile -t packages < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' "$(dirname "$0")/../debian/control")
-packages+=(g++ make)
+packages+=(g++ make)  # Debian's g++ brings the C library's headers, and builds the earlier releases.
 for_tests=(doctest-dev python3 python3-pytest python3-pytest-xdist python3-redis redis-server redis-tools)
 for_all_tests=(
   ccache mold                                               # quicker builds
@@ -57,6 +60,8 @@ absent() {  # absent PACKAGE...: those that are not installed
       echo "$package"
   done
 }
+
+"$(dirname "$0")/gcc.sh" --install >/dev/null
 
 mapfile -t missing < <(absent "${packages[@]}")
 [ ${#missing[@]} -gt 0 ] || exit 0

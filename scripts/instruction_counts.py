@@ -30,8 +30,9 @@ REQUESTS, KEYS, RUNS, TOLERANCE = 8000, 1000, 3, 0.03
 
 
 def toolchain() -> str:
-    version = subprocess.run(["g++", "-dumpversion"], capture_output=True, text=True, check=True)
-    return f"{platform.machine()}-gcc{version.stdout.strip()}"
+    gcc = subprocess.check_output([ROOT / "scripts/gcc.sh"], text=True).strip()
+    version = subprocess.check_output([gcc, "-dumpversion"], text=True).strip()
+    return f"{platform.machine()}-gcc{version.split('.')[0]}"
 
 
 def count(server: Rival, row: str) -> int:

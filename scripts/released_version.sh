@@ -9,12 +9,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 releases=(a931763 0b24581 5bc569a 82fd054 7b60072)
-commit=${1:-${releases[0]}} flavor=release options=()
+commit=${1:-${releases[0]}} flavor=release
+options=(CXX=/usr/bin/g++)  # The releases were written for Debian's compiler.
 case $commit in
   --list) echo "${releases[@]}"; exit ;;
   --quick)
     commit=${releases[-1]} flavor=quick
-    options=(FLAVOR=quick "CXX=$(sed -n 's/^CLANG := //p' Makefile)")
+    libstdcxx=--gcc-install-dir=$(dirname "$(/usr/bin/g++ -print-libgcc-file-name)")
+    options=(FLAVOR=quick "CXX=$(sed -n 's/^CLANG := //p' Makefile) $libstdcxx")
     ;;
 esac
 program=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/released/$commit-$flavor/holdfast

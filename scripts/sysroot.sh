@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Collects the libraries of a static program for one processor: Debian's packages, unpacked into a
 # directory. It needs no root and changes none of this machine's packages.
-# Usage: scripts/sysroot.sh amd64|arm64 TRIPLET DIRECTORY
+# Usage: scripts/sysroot.sh amd64|arm64 TRIPLET DIRECTORY C++-COMPILER
 # DEBIAN_MIRROR replaces http://deb.debian.org.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-arch=$1 triplet=$2 root=$(realpath -m "$3")
+arch=$1 triplet=$2 root=$(realpath -m "$3") cxx=$4
 lib=$root/usr/lib/$triplet work=$root/apt
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
-# The libraries must come from the same release as the compiler.
+# The libraries must come from the same release as the C compiler.
 release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 mapfile -t linked < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' debian/control)
@@ -51,9 +51,10 @@ compile_missing_archives() {
   for name in libisal fmtlib xxhash simdjson; do unpack_source "$name"; done
   MAKEFLAGS="" make -C libisal/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
     host_cpu="${triplet%%-*}" CC="$triplet-gcc" AR="$triplet-ar"
-  "$triplet-g++" -std=c++20 -O2 -I fmtlib/include -c fmtlib/src/format.cc
+  local options=(--sysroot="$root" -std=c++23 -O2 -fPIE -w)
+  "$cxx" "${options[@]}" -I fmtlib/include -c fmtlib/src/format.cc
   "$triplet-ar" rcs "$lib/libfmt.a" format.o
-  "$triplet-g++" -std=c++20 -O2 -I simdjson/include -I simdjson/src -c simdjson/src/simdjson.cpp
+  "$cxx" "${options[@]}" -I simdjson/include -I simdjson/src -c simdjson/src/simdjson.cpp
   "$triplet-ar" rcs "$lib/libsimdjson.a" simdjson.o
   if [ "$arch" = amd64 ]; then
     "$triplet-gcc" -O3 -c xxhash/xxh_x86dispatch.c
@@ -69,11 +70,13 @@ remove_link_warnings() {
 # Licences and exact versions go into every package.
 collect_notices() {
   mkdir "$root/notices"
-  for package in "${linked[@]}" "$(basename "$root"/usr/share/doc/gcc-*-base)"; do
+  for package in "${linked[@]}"; do
     cp "$root/usr/share/doc/$package/copyright" "$root/notices/$package"
     # shellcheck disable=SC2016  # fields of dpkg-deb
     dpkg-deb -W --showformat '${source:Package} (= ${source:Version})\n' "archives/$package"_*.deb
   done | sort -u >"$root/notices/VERSIONS"
+  # The compiler's libraries are not Debian's, but they have the same licence.
+  cp "$root"/usr/share/doc/gcc-*-base/copyright "$root/notices/gcc"
   cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$root/notices"
 }
 

@@ -30,9 +30,8 @@ jobs:
         with:
           fetch-depth: 0  # The rolling upgrade builds a release from history.
       - run: git config --global --add safe.directory "$PWD"
-      # With micromamba, the tests install Redis 8.8, Valkey 9.1, Node.js 22 and Helm.
-      - if: matrix.verb == 'test-all'
-        uses: mamba-org/setup-micromamba@v2
+      # With micromamba, the build installs GCC 16, and the tests Redis 8.8, Valkey 9.1, Node.js 26 and Helm.
+      - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

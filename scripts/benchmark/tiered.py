@@ -91,7 +91,7 @@ def wait_until_well(server: Rival) -> None:
 def move_to_cloud(servers: Sequence[Rival], directory: pathlib.Path) -> None:
     """Restarts the servers, each on a cloud disk of its own."""
     library = directory / "cloud_disk.so"
-    subprocess.run(["g++", "-std=c++20", "-shared", "-fPIC", "-o", library,
+    subprocess.run(["g++", "-std=c++23", "-shared", "-fPIC", "-o", library,
                     ROOT / "tests/programs/cloud_disk.cc"], check=True)
     for server in servers:
         server.stop()

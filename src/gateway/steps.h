@@ -4,8 +4,6 @@
 // comes down to Steps::until(). The session resumes the command from its own turn, never from
 // within a callback, and destroys it wherever it stands if the client leaves.
 //
-// GCC 12 cannot compile a braced list inside the operand of co_await, so give such a list a name.
-//
 // Threads: the reactor's only.
 #pragma once
 
@@ -17,7 +15,7 @@
 
 #include "base/assert.h"
 
-// GCC 12 takes a coroutine's frame for a type of a header when the build joins source files.
+// GCC takes a coroutine's frame for a type of a header when the build joins source files.
 #ifndef __clang__
 #pragma GCC diagnostic ignored "-Wsubobject-linkage"
 #endif

@@ -227,7 +227,7 @@ inline uint64_t LinearTable<Entry, Traits>::reverse_bits(uint64_t v) {
   v = ((v >> 1) & 0x5555555555555555ULL) | ((v & 0x5555555555555555ULL) << 1);
   v = ((v >> 2) & 0x3333333333333333ULL) | ((v & 0x3333333333333333ULL) << 2);
   v = ((v >> 4) & 0x0f0f0f0f0f0f0f0fULL) | ((v & 0x0f0f0f0f0f0f0f0fULL) << 4);
-  return __builtin_bswap64(v);
+  return std::byteswap(v);
 }
 
 // The mask of the level that has been reached everywhere: with n buckets, 2^k <= n < 2^(k+1),

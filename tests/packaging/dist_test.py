@@ -160,7 +160,8 @@ def test_tar_file_and_relink_kit():
         for packed in DIST.glob(f"holdfast-*-{ARCH}*.tar.gz"):
             run("tar", "-xf", packed, "--strip-components=1", "-C", root)
         check("glibc (= " in (root / "share/doc/holdfast/notices/VERSIONS").read_text(), "notices")
-        run("g++", "-static-pie", "-o", "relinked", "holdfast.o", cwd=root)
+        gcc = run(ROOT / "scripts/gcc.sh").strip()
+        run(gcc, "-static-pie", "-o", "relinked", "holdfast.o", cwd=root)
         os.chown(root, 65534, 65534)
         for program, wanted in ("/bin/holdfast", 1), ("/relinked", 2):
             with serving(root, program), Client(6380) as client:

@@ -16,7 +16,6 @@
 namespace holdfast {
 namespace {
 
-using NodeStatus = ClusterStatus::Node;
 using ShardStatus = ClusterStatus::Shard;
 
 NodeStatus node_of(const RespValue& told) {

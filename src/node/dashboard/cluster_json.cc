@@ -98,7 +98,7 @@ class ClusterWriter {
     });
   }
 
-  void more(const ClusterStatus::More& more) {
+  void more(const MoreStatus& more) {
     json_.field("kind", more.kind);
     json_.field("version", kHoldfastVersion);
     json_.field("told_by", more.told_by);

@@ -24,17 +24,35 @@ struct NodeRelease {
   uint32_t format = 0;  // 0: not told, as by releases before 0.2.0
 };
 
+struct NodeStatus {
+  int64_t id = 0;
+  std::string state;  // up, down, draining, cut off; of a coordinator leads, follows or joins
+  std::string address;
+  int64_t primaries = 0, copies = 0;
+  int64_t silent_ms = -1;  // not known: negative
+  std::string zone = {};
+  std::optional<Figures> figures = {};
+  uint64_t memory_limit = 0;  // 0: none, or not known
+};
+
+// What is known only to a process that is asked for the whole status. It is not nested in
+// ClusterStatus, because Clang could then not construct it in an optional.
+struct MoreStatus {
+  std::string kind;  // cluster, group, server; empty: it does not tell
+  NodeId told_by = 0;
+  int64_t wall_ms = 0;
+  std::vector<NodeStatus> coordinators, gateways;
+  std::vector<SlotWork> moves;
+  std::vector<Decision> decisions;                   // the newest first
+  std::vector<std::pair<NodeId, SlowCommand>> slow;  // likewise, and where
+  std::deque<LoadPoint> load;                        // a second each, the newest last
+  int64_t backup_ms = 0;    // when the last backup had all shards; 0: not known
+  uint64_t processes = 1;   // machine.processes
+  bool is_standby = false;  // it replicates another server, by REPLICAOF
+};
+
 struct ClusterStatus {
-  struct Node {
-    int64_t id = 0;
-    std::string state;  // up, down, draining, cut off; of a coordinator leads, follows or joins
-    std::string address;
-    int64_t primaries = 0, copies = 0;
-    int64_t silent_ms = -1;  // not known: negative
-    std::string zone = {};
-    std::optional<Figures> figures = {};
-    uint64_t memory_limit = 0;  // 0: none, or not known
-  };
+  using Node = NodeStatus;
   struct Copy {
     int64_t node = 0;
     int64_t behind = -1;   // entries that it has not, of the primary's log; not known: negative
@@ -49,26 +67,12 @@ struct ClusterStatus {
     std::string device = {};  // that it is, without slots; empty: none
     int64_t device_bytes = 0;
   };
-  // What only who is asked for all of it knows.
-  struct More {
-    std::string kind;  // cluster, group, server; empty: it does not tell
-    NodeId told_by = 0;
-    int64_t wall_ms = 0;
-    std::vector<Node> coordinators, gateways;
-    std::vector<SlotWork> moves;
-    std::vector<Decision> decisions;                   // the newest first
-    std::vector<std::pair<NodeId, SlowCommand>> slow;  // likewise, and where
-    std::deque<LoadPoint> load;                        // a second each, the newest last
-    int64_t backup_ms = 0;    // when the last backup had all shards; 0: not known
-    uint64_t processes = 1;   // machine.processes
-    bool is_standby = false;  // it replicates another server, by REPLICAOF
-  };
 
   int64_t revision = 0;
   std::vector<Node> nodes;
   std::vector<Shard> shards;
   std::vector<Problem> problems;  // empty: all is well
-  std::optional<More> more = {};
+  std::optional<MoreStatus> more = {};
   std::vector<std::string> notes = {};     // worth knowing, though nothing is wrong
   std::vector<NodeRelease> releases = {};  // of the nodes that answered
   std::multimap<std::string, int64_t> reporters =

@@ -270,7 +270,7 @@ class Teller {
   const ClusterAdmin* const admin_ = server_.hooks().admin;  // null: this is no coordinator
   const FiguresExchange& figures_;
   ClusterStatus status_;
-  ClusterStatus::More& more_ = status_.more.emplace();
+  MoreStatus& more_ = status_.more.emplace();
 };
 
 }  // namespace

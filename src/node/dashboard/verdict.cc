@@ -423,7 +423,7 @@ class Judge {
   }
 
   const ClusterStatus& all_;
-  const ClusterStatus::More& more_ = *all_.more;
+  const MoreStatus& more_ = *all_.more;
   const RepairSteps steps_;
   std::vector<const Node*> nodes_;  // the coordinators too
   std::deque<Node> retired_;

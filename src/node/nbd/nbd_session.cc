@@ -1,6 +1,7 @@
 // See nbd_session.h.
 #include "node/nbd/nbd_session.h"
 
+#include <bit>
 #include <utility>
 
 #include "base/codec.h"
@@ -20,20 +21,13 @@ constexpr uint32_t kError = 1U << 31, kUnsupported = kError + 1, kWrong = kError
                    kUnknown = kError + 6, kTooBig = kError + 9;
 
 template <typename N>
-N swapped(N value) {
-  if constexpr (sizeof(N) == 2) return __builtin_bswap16(value);
-  if constexpr (sizeof(N) == 4) return __builtin_bswap32(value);
-  return static_cast<N>(__builtin_bswap64(value));
-}
-
-template <typename N>
 void put(std::string* out, N value) {
-  put_fixed(*out, swapped(value));
+  put_fixed(*out, std::byteswap(value));
 }
 
 template <typename N>
 N take_number(Reader& in) {
-  return swapped(in.fixed<N>());
+  return std::byteswap(in.fixed<N>());
 }
 
 }  // namespace

@@ -1,6 +1,8 @@
 // See rdb_codec.h.
 #include "store/rdb/rdb_codec.h"
 
+#include <bit>
+
 #include "store/integer_text.h"
 #include "store/rdb/lzf.h"
 
@@ -24,10 +26,10 @@ void put_rdb_length(uint64_t length, std::string* out) {
     out->push_back(static_cast<char>(length & 0xff));
   } else if (length <= UINT32_MAX) {
     out->push_back(static_cast<char>(kLength32));
-    put_fixed(*out, __builtin_bswap32(static_cast<uint32_t>(length)));
+    put_fixed(*out, std::byteswap(static_cast<uint32_t>(length)));
   } else {
     out->push_back(static_cast<char>(kLength64));
-    put_fixed(*out, __builtin_bswap64(length));
+    put_fixed(*out, std::byteswap(length));
   }
 }
 
@@ -40,9 +42,9 @@ bool read_length(Reader& reader, unsigned char first, uint64_t* length) {
   } else if (first < 0x80) {
     *length = (first & 0x3fU) << 8 | reader.fixed<uint8_t>();
   } else if (first == kLength32) {
-    *length = __builtin_bswap32(reader.fixed<uint32_t>());
+    *length = std::byteswap(reader.fixed<uint32_t>());
   } else if (first == kLength64) {
-    *length = __builtin_bswap64(reader.fixed<uint64_t>());
+    *length = std::byteswap(reader.fixed<uint64_t>());
   } else {
     return false;
   }

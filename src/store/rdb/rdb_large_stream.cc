@@ -2,6 +2,7 @@
 #include "store/rdb/rdb_large_stream.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "store/rdb/rdb_saved_value.h"
 #include "store/rdb/rdb_types.h"
@@ -14,8 +15,8 @@ namespace {
 using namespace rdb_types;
 
 StreamId walk_raw_id(RdbWalk& in) {
-  const uint64_t ms = __builtin_bswap64(in.fixed<uint64_t>());
-  return {ms, __builtin_bswap64(in.fixed<uint64_t>())};
+  const uint64_t ms = std::byteswap(in.fixed<uint64_t>());
+  return {ms, std::byteswap(in.fixed<uint64_t>())};
 }
 
 StreamId walk_id(RdbWalk& in) { return {in.length(), in.length()}; }

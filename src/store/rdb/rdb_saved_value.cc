@@ -2,6 +2,7 @@
 #include "store/rdb/rdb_saved_value.h"
 
 #include <algorithm>
+#include <bit>
 #include <map>
 #include <utility>
 
@@ -175,8 +176,8 @@ std::string take_saved_producers(RdbWalk& in) {
     for (uint64_t count = in.length(); count > 0 && in.ok(); --count) {
       const StreamTag tag = StreamTag::of(name, in.string());
       std::string id;
-      put_fixed(id, __builtin_bswap64(in.length()));
-      put_fixed(id, __builtin_bswap64(in.length()));
+      put_fixed(id, std::byteswap(in.length()));
+      put_fixed(id, std::byteswap(in.length()));
       if (!sent.emplace(id, tag).second) continue;
       ids += id;
       ++own;

@@ -1,6 +1,8 @@
 // See ziplist.h.
 #include "store/types/ziplist.h"
 
+#include <bit>
+
 #include "base/codec.h"
 #include "store/integer_text.h"
 
@@ -50,7 +52,7 @@ bool read_element(Reader& in, std::string* element) {
     length = length << 8 | in.fixed<uint8_t>();
   } else if (first >= 0x80) {
     if (first != 0x80) return false;
-    length = __builtin_bswap32(in.fixed<uint32_t>());
+    length = std::byteswap(in.fixed<uint32_t>());
   }
   element->assign(in.bytes(length));
   return in.ok();

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -70,6 +71,20 @@ def test_a_build_says_at_once_what_is_missing():
                               capture_output=True, text=True, timeout=60)
         check("c++" not in done.stdout, done.stdout)
         check("nosuch. On Debian `make deps` installs it" in done.stderr, done.stderr)
+
+
+def test_an_old_compiler_is_refused_with_advice():
+    with tempfile.TemporaryDirectory() as directory:
+        tools = pathlib.Path(directory)
+        for name in "bash", "uname":
+            (tools / name).symlink_to(shutil.which(name))
+        (tools / "g++").write_text("#!/bin/sh\necho 14\n")
+        (tools / "g++").chmod(0o755)
+        done = subprocess.run([ROOT / "scripts/gcc.sh", "--install"], capture_output=True,
+                              text=True, env={"PATH": directory, "HOME": directory})
+        check_equal(done.returncode, 1)
+        check("needs GCC 16 or later as g++" in done.stderr and "micromamba" in done.stderr,
+              done.stderr)
 
 
 def test_readiness_is_told():

@@ -51,7 +51,7 @@ def failing_server(file, nth):
     """A server with the library in it, and the path that makes it fail from then on."""
     with tempfile.TemporaryDirectory(prefix="holdfast-fail-") as directory:
         library, trigger = pathlib.Path(directory) / "fail.so", pathlib.Path(directory) / "trigger"
-        run("g++", "-std=c++20", "-O1", "-shared", "-fPIC", "-o", library,
+        run("g++", "-std=c++23", "-O1", "-shared", "-fPIC", "-o", library,
             ROOT / "tests/programs/fail_writes.cc", "-ldl")
         env = {"LD_PRELOAD": str(library), "HOLDFAST_NO_URING": "1", "HOLDFAST_FAIL_FILE": file,
                "HOLDFAST_FAIL_TRIGGER": str(trigger), "HOLDFAST_FAIL_NTH": str(nth),

@@ -36,7 +36,7 @@ TEST_CASE("dashboard: the JSON of all that is known") {
   node.address = "<b>h</b>:1";
   node.zone = "a\"\\\n\xff";
   node.figures = figures;
-  ClusterStatus::More& more = cluster.more.emplace();
+  MoreStatus& more = cluster.more.emplace();
   more.kind = "cluster";
   more.told_by = 2;
   more.wall_ms = 1700;

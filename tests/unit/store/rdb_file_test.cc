@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include <bit>
 #include <string>
 #include <vector>
 
@@ -175,7 +176,7 @@ TEST_CASE("rdb file: what a stream's consumers gave back stays pending") {
   REQUIRE(saved[0] == 21);
   // Its one group: a pending entry, then its consumer, which has that. As given back it is
   // nobody's.
-  const std::string id = fixed(__builtin_bswap64(1)) + fixed(__builtin_bswap64(1));
+  const std::string id = fixed(std::byteswap(uint64_t{1})) + fixed(std::byteswap(uint64_t{1}));
   const std::string consumer =
       length(1) + text("c") + saved.substr(saved.size() - 33, 16) + length(1) + id;
   REQUIRE(saved.ends_with(consumer));

@@ -10,6 +10,7 @@
 // Form 21 is Holdfast's own, and has the producers (stream_tag.h) among its groups. DUMP writes
 // form 19 and puts them behind the value, where Redis, Valkey and older versions do not look.
 #include <algorithm>
+#include <bit>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,8 +35,8 @@ const Stream& stream_in(const Collection& value) { return *static_cast<Stream*>(
 // --- writing ---
 
 void put_raw_id(const StreamId& id, std::string* out) {
-  put_fixed(*out, __builtin_bswap64(id.ms));
-  put_fixed(*out, __builtin_bswap64(id.seq));
+  put_fixed(*out, std::byteswap(id.ms));
+  put_fixed(*out, std::byteswap(id.seq));
 }
 
 void put_length_id(const StreamId& id, std::string* out) {
@@ -171,8 +172,8 @@ void dump(const Collection& value, std::string* out) {
 // --- reading ---
 
 StreamId take_raw_id(Reader& in) {
-  const uint64_t ms = __builtin_bswap64(in.fixed<uint64_t>());
-  return {ms, __builtin_bswap64(in.fixed<uint64_t>())};
+  const uint64_t ms = std::byteswap(in.fixed<uint64_t>());
+  return {ms, std::byteswap(in.fixed<uint64_t>())};
 }
 
 bool take_length_id(Reader& in, StreamId* id) {
