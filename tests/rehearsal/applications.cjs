@@ -11,7 +11,7 @@ const { appendFileSync, readFileSync, writeFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const library = require("node:module").createRequire(`${__dirname}/../integration/node/`);
 const { Queue, Worker } = library("bullmq");
-const { RedisStore } = library("connect-redis");
+const { RedisStore } = library("./session_store.mjs");
 const Redis = library("ioredis");
 const { createClient, createCluster, createSentinel } = library("redis");
 
