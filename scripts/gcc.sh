@@ -28,6 +28,9 @@ if [ -n "$install" ] && [ ! -x "$prefix/g++" ]; then
   rm -rf "$prefix"  # An earlier attempt may have broken off.
   micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge \
     "gxx_impl_linux-${processor/x86_64/64}>=$least" >&2
+  # This compiler gives programs a search path for its libraries. A static PIE that has one crashes
+  # in glibc before main().
+  sed -i -E 's/%\{!static:(-rpath [^}]*)\}/%{!static:%{!static-pie:\1}}/' "$prefix"/lib/gcc/*/*/specs
   # This compiler does not know Debian's folders. "=" stands for the root of the last --sysroot.
   cat >"$prefix/new" <<END
 #!/bin/sh
