@@ -237,10 +237,12 @@ STATIC_INPUT := $(PROGRAM_OBJ) $(B)/revision.o $(B)/packaging/static.o
 $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 	@echo "link $@"
 	@$(CXX) $(STATIC_LDFLAGS) -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
+	@! readelf -d $@ | grep -E 'R(UN)?PATH' || { rm $@; \
+	  echo "$(CXX) has added this search path, with which a static program crashes. Use another GCC." >&2; exit 1; }
 
 # The static program without glibc, as one object file: see packaging/RELINKING.
 $(B)/holdfast-static.o: $(STATIC_INPUT) $(SYSROOT)/complete
-	@$(CXX) -r -Wl,-S -L$(SYSROOT)/usr/lib/$(TRIPLET) -static -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
+	@$(CXX) -r -Wl,-S -L$(SYSROOT)/usr/lib/$(TRIPLET) -static -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS) -lstdc++
 
 $(B)/unit_tests: $(REPLACING) $(LIB_OBJ) $(TEST_OBJ)
 	$(link) $(if $(REPLACING),-Xlinker --allow-multiple-definition)

@@ -32,10 +32,10 @@ def fresh_root(release=None):
 
 
 @contextlib.contextmanager
-def serving(root, *command, env=None):
-    """Runs a server in `root` as nobody, and expects SIGTERM to end it in order."""
-    with subprocess.Popen(["chroot", "--userspec=65534:65534", root, *command], env=env,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+def started(command, **options):
+    """Runs a server, and expects SIGTERM to end it in order."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          **options) as server:
         try:
             output = []
             for line in server.stdout:
@@ -48,6 +48,10 @@ def serving(root, *command, env=None):
             server.terminate()
             rest = server.communicate(timeout=30)[0]
         check_equal(server.returncode, 0, f"exit code after SIGTERM ({rest})")
+
+
+def serving(root, *command, env=None):
+    return started(["chroot", "--userspec=65534:65534", root, *command], env=env)
 
 
 def download(root):
@@ -106,6 +110,22 @@ def test_host_names_and_tls_need_no_modules():
                                     root / "cert", "ping"), "PONG\n", f"{release} {host}")
 
 
+def test_the_program_of_each_processor_follows_a_server_by_its_name():
+    for arch, emulator in ("amd64", "qemu-x86_64"), ("arm64", "qemu-aarch64"):
+        program = DIST / f"holdfast-{arch}"
+        if arch != ARCH and not program.exists():  # ARCH= builds for one processor only.
+            continue
+        with fresh_root() as source, tempfile.TemporaryDirectory() as directory:
+            download(source)
+            command = [*[emulator] * (arch != ARCH), program, "--set", "resp.port=6381",
+                       "--set", "http.port=0"]
+            with serving(source, "./holdfast"), started(command, cwd=directory), \
+                    Client(6380) as first, Client(6381) as second:
+                first("SET", "a", 1)
+                second("REPLICAOF", "localhost", 6380)
+                wait_for(f"the copy on {arch}", lambda: info(second)["master_link_status"] == "up")
+
+
 def test_apt_installs_from_the_signed_repository():
     with tempfile.TemporaryDirectory() as keys, fresh_root() as served:
         env = os.environ | {"GNUPGHOME": keys}
@@ -160,8 +180,9 @@ def test_tar_file_and_relink_kit():
         for packed in DIST.glob(f"holdfast-*-{ARCH}*.tar.gz"):
             run("tar", "-xf", packed, "--strip-components=1", "-C", root)
         check("glibc (= " in (root / "share/doc/holdfast/notices/VERSIONS").read_text(), "notices")
-        gcc = run(ROOT / "scripts/gcc.sh").strip()
-        run(gcc, "-static-pie", "-o", "relinked", "holdfast.o", cwd=root)
+        check_equal(re.findall(r" w (pthread_\w+)", run("nm", "-u", root / "holdfast.o")), [],
+                    "functions that a static link may leave out")
+        run("/usr/bin/g++", "-static-pie", "-o", "relinked", "holdfast.o", cwd=root)
         os.chown(root, 65534, 65534)
         for program, wanted in ("/bin/holdfast", 1), ("/relinked", 2):
             with serving(root, program), Client(6380) as client:

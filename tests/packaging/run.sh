@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" -eq 0 ] || { echo "packages-test: chroot and podman need root; try sudo" >&2; exit 1; }
 scripts/deps.sh --build apt-utils gnupg iproute2 mmdebstrap podman python3 python3-pytest \
-  redis-tools runc skopeo systemd-container
+  qemu-user redis-tools runc skopeo systemd-container
 mkdir -p build/roots
 for release in bullseye bookworm trixie; do
   [ ! -e "build/roots/$release.tar" ] || continue
