@@ -161,7 +161,7 @@ build: $(B)/holdfast
 endif
 
 # The packages are checked first, because the file that needs a missing one may be minutes away.
-$(B)/packages:
+$(B)/packages: scripts/gcc.sh debian/control
 	@mkdir -p $(@D)
 	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(LDFLAGS) $(LIBS)
 	@touch $@

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# What `make install` does with what was built. Usage: packaging/install.sh DESTDIR PREFIX ETC UNITS
+# What `make install` does with what was built.
+# Usage: packaging/install.sh DESTDIR PREFIX ETC UNITS [PROGRAM]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-prefix=$1$2 etc=$1$3 units=$1$4
+prefix=$1$2 etc=$1$3 units=$1$4 program=${5:-build/holdfast}
 
 put() { install -D -m "$1" "$2" "$3"; }  # put MODE FILE PLACE
 unit() {  # unit NAME PREFIX ETC SED-ARGUMENT... FILE
@@ -10,7 +11,14 @@ unit() {  # unit NAME PREFIX ETC SED-ARGUMENT... FILE
   sed -E -e "s|@bin@|$2/bin|; s|@etc@|$3/holdfast|" "${@:4}" >"$units/$1"
 }
 
-put 755 build/holdfast "$prefix/bin/holdfast"
+put 755 "$program" "$prefix/bin/holdfast"
+# A compiler that scripts/gcc.sh has fetched keeps its libraries in the user's cache, which a service
+# cannot read. The installed program gets copies of them.
+fetched=$(readelf -d "$program" | sed -nE 's|.*PATH.*[:[](/[^:]*/holdfast/gcc-[^]:]*).*|\1|p')
+if [ -n "$fetched" ]; then
+  for library in libstdc++.so.6 libgcc_s.so.1; do put 644 "$fetched/$library" "$prefix/lib/holdfast/$library"; done
+  patchelf --set-rpath "\$ORIGIN/../lib/holdfast" "$prefix/bin/holdfast"
+fi
 put 755 scripts/cluster.sh "$prefix/bin/holdfast-cluster"
 put 644 packaging/holdfast.bash "$prefix/share/bash-completion/completions/holdfast"
 put 644 packaging/holdfast.sysusers "$prefix/lib/sysusers.d/holdfast.conf"

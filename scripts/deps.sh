@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the packages of Debian 12 or 13 that building and testing Holdfast needs, if any is missing,
-# and GCC 16 if the machine lacks it (see scripts/gcc.sh).
+# and GCC 16 if the machine lacks it (see scripts/gcc.sh), unless CXX names a compiler.
 # Usage: scripts/deps.sh [--list | [--build | --test] PACKAGE...]
 #   no argument: all that `make test-all` needs; --list only names them
 #   --build:     only what it takes to make the program, and the packages that are named
@@ -29,6 +29,7 @@ fi
 
 mapfile -t packages < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' "$(dirname "$0")/../debian/control")
 packages+=(g++ make)  # Debian's g++ brings the C library's headers, and builds the earlier releases.
+packages+=(patchelf)  # packaging/install.sh needs it.
 for_tests=(doctest-dev python3 python3-pytest python3-pytest-xdist python3-redis redis-server redis-tools)
 for_all_tests=(
   ccache mold                                               # quicker builds
@@ -61,7 +62,7 @@ absent() {  # absent PACKAGE...: those that are not installed
   done
 }
 
-"$(dirname "$0")/gcc.sh" --install >/dev/null
+[ -n "${CXX:-}" ] || "$(dirname "$0")/gcc.sh" --install >/dev/null
 
 mapfile -t missing < <(absent "${packages[@]}")
 [ ${#missing[@]} -gt 0 ] || exit 0

@@ -8,17 +8,20 @@ set -euo pipefail
 install=''
 [ "${1:-}" != --install ] || { install=1; shift; }
 triplet=${1:-$(uname -m)-linux-gnu}
-# Some mirrors of conda-forge lack GCC 16 as a cross-compiler. micromamba takes the newest they have.
+# Some mirrors of conda-forge lack GCC 16 as a cross-compiler. micromamba takes what they have.
 least=$([ $# -eq 0 ] && echo 16 || echo 15)
 
 for own in "${1:+$1-}g++" "${1:+$1-}g++-16"; do
   version=$("$own" -dumpversion 2>/dev/null) || continue
-  [ "${version%%.*}" -lt "$least" ] || { echo "$own"; exit; }
+  [ "${version%%.*}" -ge "$least" ] || continue
+  # A compiler with a root of its own, as in a conda environment, cannot see Debian's libraries.
+  case $("$own" -print-sysroot) in '' | /) echo "$own"; exit ;; esac
 done
 
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/gcc-$least/$triplet
 if [ -n "$install" ] && [ ! -x "$prefix/g++" ]; then
-  command -v micromamba >/dev/null || {
+  # Right after its installation, micromamba is only a function of the user's shell.
+  micromamba=$(command -v micromamba || command -v "${MAMBA_EXE:-}") || {
     echo "Holdfast needs GCC $least or later as ${1:+$1-}g++. Install it, or install micromamba," \
       "which then fetches it: see docs/INSTALL.md." >&2
     exit 1
@@ -26,8 +29,9 @@ if [ -n "$install" ] && [ ! -x "$prefix/g++" ]; then
   echo "installing: GCC for $triplet, into $prefix" >&2
   processor=${triplet%%-*}
   rm -rf "$prefix"  # An earlier attempt may have broken off.
-  micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge \
-    "gxx_impl_linux-${processor/x86_64/64}>=$least" >&2
+  # A later GCC may have new warnings, which would stop the build.
+  "$micromamba" create --yes --prefix "$prefix" --override-channels --channel conda-forge \
+    "gxx_impl_linux-${processor/x86_64/64}>=$least,<17" >&2
   # This compiler gives programs a search path for its libraries. A static PIE that has one crashes
   # in glibc before main().
   sed -i -E 's/%\{!static:(-rpath [^}]*)\}/%{!static:%{!static-pie:\1}}/' "$prefix"/lib/gcc/*/*/specs

@@ -73,18 +73,49 @@ def test_a_build_says_at_once_what_is_missing():
         check("nosuch. On Debian `make deps` installs it" in done.stderr, done.stderr)
 
 
-def test_an_old_compiler_is_refused_with_advice():
+def test_an_installed_program_does_not_need_the_cache_of_a_fetched_compiler():
+    with tempfile.TemporaryDirectory() as root:
+        cache = pathlib.Path(root, "cache/holdfast/gcc-16/lib")
+        cache.mkdir(parents=True)
+        libraries = r"=> (\S+/(?:libstdc\+\+|libgcc_s)\.so\S+)"
+        for library in re.findall(libraries, run("ldd", BINARY)):
+            shutil.copy(library, cache)
+        built = shutil.copy(BINARY, cache)
+        run("patchelf", "--force-rpath", "--set-rpath", cache, built)
+        run(ROOT / "packaging/install.sh", root, "/usr", "/etc", "/units", built)
+        shutil.rmtree(cache)
+        program = f"{root}/usr/bin/holdfast"
+        loaded = re.findall(libraries, run("ldd", program))
+        check_equal([os.path.dirname(os.path.normpath(library)) for library in loaded],
+                    [f"{root}/usr/lib/holdfast"] * 2)
+        check_equal(run(program, "--version"), run(BINARY, "--version"))
+
+
+def refusal_to_install_gcc(scripts, **env):
+    """The complaint of gcc.sh on a machine that has only these shell scripts."""
     with tempfile.TemporaryDirectory() as directory:
         tools = pathlib.Path(directory)
-        for name in "bash", "uname":
+        for name in "bash", "rm", "uname":
             (tools / name).symlink_to(shutil.which(name))
-        (tools / "g++").write_text("#!/bin/sh\necho 14\n")
-        (tools / "g++").chmod(0o755)
+        for name, text in scripts.items():
+            (tools / name).write_text(f"#!/bin/sh\n{text}\n")
+            (tools / name).chmod(0o755)
         done = subprocess.run([ROOT / "scripts/gcc.sh", "--install"], capture_output=True,
-                              text=True, env={"PATH": directory, "HOME": directory})
+                              text=True, env={"PATH": directory, "HOME": directory} | env)
         check_equal(done.returncode, 1)
-        check("needs GCC 16 or later as g++" in done.stderr and "micromamba" in done.stderr,
-              done.stderr)
+        return done.stderr
+
+
+def test_an_unfit_compiler_is_refused_with_advice():
+    for compiler in "echo 14", '[ "$1" = -dumpversion ] && echo 16 || echo /conda/sysroot':
+        told = refusal_to_install_gcc({"g++": compiler})
+        check("needs GCC 16 or later as g++" in told and "micromamba" in told, told)
+
+
+def test_micromamba_is_found_by_its_variable_and_may_say_why_it_fails():
+    mamba = 'case "$*" in *--quiet*) ;; *) echo no network ;; esac; exit 1'
+    told = refusal_to_install_gcc({"elsewhere": mamba}, MAMBA_EXE="elsewhere")
+    check("no network" in told, told)
 
 
 def test_readiness_is_told():
