@@ -567,8 +567,8 @@ image: static ## build/dist/holdfast-image*.tar: container images, made without 
 packages-test: packages image ## as root: the first SET in fresh Debians and an empty root, apt, the image under load
 	@tests/packaging/run.sh $(ONLY)
 
-chart-test: build ## the Helm chart: lint, API types, and its pods in network namespaces
-	@tests/packaging/chart.sh
+chart-test: static-program ## the Helm chart: lint, API types, and its pods in network namespaces, with the image's program
+	@HOLDFAST=build/dist/holdfast-$(ARCH) tests/packaging/chart.sh
 
 docs-check: build ## run the commands of the README and the manual as they are written
 	@python3 scripts/error_pages.py
