@@ -9,7 +9,7 @@ trap 'rm -rf "$reports"' EXIT
 # Tests kill their servers, so an exit code would not tell.
 export TSAN_OPTIONS="log_path=$reports/race suppressions=$PWD/tests/support/tsan.supp"
 export HOLDFAST=$1/holdfast HOLDFAST_THREADS_NETWORK=2 PYTHONPATH=tests/integration
-# The sanitizer of gcc 12 cannot cope with the widely spread addresses of newer kernels.
+# Some versions of the sanitizer cannot cope with the widely spread addresses of newer kernels.
 run=(setarch -R)
 "${run[@]}" true 2>/dev/null || run=()
 
