@@ -568,7 +568,7 @@ packages-test: packages image ## as root: the first SET in fresh Debians and an 
 	@tests/packaging/run.sh $(ONLY)
 
 chart-test: static-program ## the Helm chart: lint, API types, and its pods in network namespaces, with the image's program
-	@HOLDFAST=build/dist/holdfast-$(ARCH) tests/packaging/chart.sh
+	@HOLDFAST="$(or $(HOLDFAST),build/dist/holdfast-$(ARCH))" tests/packaging/chart.sh
 
 docs-check: build ## run the commands of the README and the manual as they are written
 	@python3 scripts/error_pages.py
