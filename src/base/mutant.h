@@ -177,6 +177,12 @@ enum class Mutant {
   kFoundAgain,       // L4
   kElectForgetful,   // L5
   kCutCommitted,     // L5
+  // Faults that gave wrong results with default settings.
+  kOfDefaults = 1000,
+  kReadUnconfirmed,     // I20
+  kTrustForeignCursor,  // C35
+  kRunForgotten,        // I42
+  kReplicaPastLock,     // C1
 };
 
 #ifdef HOLDFAST_MUTANTS

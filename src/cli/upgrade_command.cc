@@ -17,7 +17,7 @@
 namespace holdfast {
 namespace {
 
-static_assert(kNewestFormat == StoreFormat::kOf03,
+static_assert(kNewestFormat == StoreFormat::kOf04,
               "the texts below name the releases that open it");
 
 constexpr std::string_view kOlderNode =
@@ -36,9 +36,11 @@ WayBack way_back(const std::vector<NodeRelease>& nodes) {
   WayBack way;
   if (highest >= static_cast<uint32_t>(StoreFormat::kOf02)) {
     way.finished = highest >= static_cast<uint32_t>(kNewestFormat);
+    const bool has_labels = highest >= static_cast<uint32_t>(StoreFormat::kOf03);
     way.state = way.finished ? "finished; the way back is closed"
+                : has_labels ? "not finished; the way back is open to 0.3.0"
                              : "not finished; the way back is open to 0.2.0";
-    if (way.finished && std::ranges::count(nodes, "0.2.0", &NodeRelease::version) > 0) {
+    if (has_labels && std::ranges::count(nodes, "0.2.0", &NodeRelease::version) > 0) {
       way.warning = "nodes of 0.2.0 have no labels, so gateways do not use them: upgrade them";
     }
     if (std::ranges::count(nodes, "0.1.0", &NodeRelease::version) > 0) {
@@ -64,9 +66,10 @@ Result<RespValue> order_finish(const ServerChoice& server) {
     constexpr int kPatienceSeconds = 30;
     if (!at.ok()) return at.status();
     at.value()->wait_up_to(kPatienceSeconds);
-    // 0.2.0 would finish its own upgrade, and say OK.
+    // An older release would finish its own upgrade, and say OK.
     const Result<RespValue> info = at.value()->ask({"INFO", "server"});
-    if (info.ok() && info_field(info.value().text, "holdfast_version") == "0.2.0") {
+    const std::string version(info.ok() ? info_field(info.value().text, "holdfast_version") : "");
+    if (version == "0.2.0" || version == "0.3.0") {
       return RespValue{'-', std::string(kOlderNode), 0, {}};
     }
     return at.value()->ask({"SHARD", "UPGRADE", "FINISH"});

@@ -61,8 +61,9 @@ void ClusterCore::bootstrap() {
            std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
   };
   wished_.transactions = all_among(know_transactions_);
-  if (all_among(know_02_)) wished_.format = StoreFormat::kOf02;
-  if (all_among(know_formats_)) wished_.format = kNewestFormat;
+  for (const auto& [format, readers] : readers_) {
+    if (all_among(readers)) wished_.format = format;
+  }
 }
 
 // Shards on as many nodes as there are, each node with about as many copies and primaries. Nothing

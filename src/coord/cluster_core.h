@@ -114,12 +114,10 @@ class ClusterCore {
   // The connected nodes that know devices, and those that know cross-shard transactions.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
   void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
-  // `nodes` read the newest format, and `of_02` at least that of 0.2.0. `gateways` are connected,
-  // and run in processes of their own.
-  void know_formats(std::set<NodeId> nodes, std::vector<NodeId> gateways,
-                    std::set<NodeId> of_02 = {}) {
-    know_02_ = std::move(of_02);
-    know_formats_ = std::move(nodes);
+  // `readers` names the nodes that can read each format. `gateways` are connected, and run in
+  // processes of their own.
+  void know_formats(std::map<StoreFormat, std::set<NodeId>> readers, std::vector<NodeId> gateways) {
+    readers_ = std::move(readers);
     gateways_ = std::move(gateways);
   }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
@@ -310,7 +308,8 @@ class ClusterCore {
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
   std::vector<NodeId> voters_;  // of the coordinators
-  std::set<NodeId> know_moves_, know_devices_, know_transactions_, know_02_, know_formats_;
+  std::set<NodeId> know_moves_, know_devices_, know_transactions_;
+  std::map<StoreFormat, std::set<NodeId>> readers_;
   std::vector<NodeId> gateways_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
   int64_t asked_ns_ = 0;

@@ -203,7 +203,7 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
   const bool allows_transactions = finishes || std::holds_alternative<AllowTransactions>(order);
   if (allows_transactions) {
     const Status status =
-        finishes ? all_and_gateways_know(know_formats_, "an upgrade can be finished")
+        finishes ? all_and_gateways_know(readers_[kNewestFormat], "an upgrade can be finished")
                  : all_and_gateways_know(know_transactions_, "transactions can span shards");
     if (!status.ok()) return status;
   }

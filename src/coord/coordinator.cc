@@ -152,7 +152,10 @@ void Coordinator::look_at_peers() {
     const PeerLink& link = *peers_.link(node);
     if (link.up() && link.peer().store == 0) gateways.push_back(node);
   }
-  core_.know_formats(who_has(kFeature03), std::move(gateways), who_has(kFeature02));
+  core_.know_formats({{StoreFormat::kOf02, who_has(kFeature02)},
+                      {StoreFormat::kOf03, who_has(kFeature03)},
+                      {StoreFormat::kOf04, who_has(kFeature04)}},
+                     std::move(gateways));
 }
 
 std::vector<Problem> Coordinator::problems() {
@@ -265,7 +268,8 @@ void Coordinator::send_map(NodeId node) {
   if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
   sent_map_.insert(node);
   const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
-  const MapReader reader = link.has(kFeature03)             ? MapReader::kKnowsAll
+  const MapReader reader = link.has(kFeature04)             ? MapReader::kKnowsAll
+                           : link.has(kFeature03)           ? MapReader::kKnowsFormat5
                            : link.has(kFeature02)           ? MapReader::kKnowsNoLabels
                            : link.has(kFeatureTransactions) ? MapReader::kKnowsNoFormat
                            : link.has(kFeatureDevices)      ? MapReader::kKnowsNoTransactions

@@ -47,7 +47,8 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
     return status;
   }
   if (store_.version == kVersionOf02) format_ = StoreFormat::kOf02;
-  if (store_.version == kVersion) format_ = StoreFormat::kOf03;
+  if (store_.version == kVersionOf03) format_ = StoreFormat::kOf03;
+  if (store_.version == kVersion) format_ = StoreFormat::kOf04;
   std::vector<RecoveredShard> found;
   for (auto& [id, state] : shards_) {
     found.push_back({id, state.hard_state, state.checkpoint, state.log.first(), state.log.last()});
@@ -59,9 +60,10 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
 // No version separates the releases of 0.1.0, so kLastOf01 is not stored. Each start finds it again
 // from what the store holds.
 Status RocksEngine::set_format(StoreFormat format) {
-  static_assert(kNewestFormat == StoreFormat::kOf03, "a new format needs a new kVersion");
+  static_assert(kNewestFormat == StoreFormat::kOf04, "a new format needs a new kVersion");
   const uint32_t version = format < StoreFormat::kOf02   ? kVersionOf01
                            : format < StoreFormat::kOf03 ? kVersionOf02
+                           : format < StoreFormat::kOf04 ? kVersionOf03
                                                          : kVersion;
   if (version != store_.version) {
     const Status status = writer_->write_and_wait(

@@ -20,7 +20,8 @@ namespace holdfast::rocks_format {
 
 inline constexpr uint32_t kVersionOf01 = 1;  // Every release of 0.1.0 reads this, and no other.
 inline constexpr uint32_t kVersionOf02 = 2;  // StoreFormat::kOf02
-inline constexpr uint32_t kVersion = 3;      // StoreFormat::kOf03
+inline constexpr uint32_t kVersionOf03 = 3;  // StoreFormat::kOf03
+inline constexpr uint32_t kVersion = 4;      // StoreFormat::kOf04
 inline constexpr std::string_view kFormatKey = "format";
 inline constexpr std::string_view kHardStateKind = "hard";
 inline constexpr std::string_view kCheckpointKind = "ckpt";

@@ -15,6 +15,7 @@ constexpr uint8_t kVersionDevices = 3;       // of such a map with devices
 constexpr uint8_t kVersionTransactions = 4;  // of any map with cross-shard transactions
 constexpr uint8_t kVersionOf02 = 5;          // of such a map with StoreFormat::kOf02
 constexpr uint8_t kVersionOf03 = 6;          // of such a map with StoreFormat::kOf03
+constexpr uint8_t kVersionOf04 = 7;          // of such a map with StoreFormat::kOf04
 // Above these a decoder believes nothing.
 constexpr size_t kMaxNodes = 4096;
 constexpr size_t kMaxShards = kSlotCount;
@@ -212,7 +213,8 @@ std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
   if (map.transactions && reader >= MapReader::kKnowsNoFormat) version = kVersionTransactions;
   if (map.allows(StoreFormat::kOf02) && reader >= MapReader::kKnowsNoLabels) version = kVersionOf02;
-  if (map.allows(StoreFormat::kOf03) && reader == MapReader::kKnowsAll) version = kVersionOf03;
+  if (map.allows(StoreFormat::kOf03) && reader >= MapReader::kKnowsFormat5) version = kVersionOf03;
+  if (map.allows(StoreFormat::kOf04) && reader == MapReader::kKnowsAll) version = kVersionOf04;
   io.fixed(version);
   map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
   return out;
@@ -222,13 +224,14 @@ Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
   Fields in = Fields::reading(bytes);
   uint8_t version = 0;
   in.fixed(version);
-  if (version > kVersionOf03) return written_by_newer("map", version);
+  if (version > kVersionOf04) return written_by_newer("map", version);
   if (version < kVersion) return Status::corrupt("cluster map: another version");
   ClusterMap map;
   map.elastic = version >= kVersionElastic;
   map.transactions = version >= kVersionTransactions;
   if (version >= kVersionOf02) map.format = StoreFormat::kOf02;
   if (version >= kVersionOf03) map.format = StoreFormat::kOf03;
+  if (version >= kVersionOf04) map.format = StoreFormat::kOf04;
   map_fields(in, map, version, false);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;

@@ -165,6 +165,7 @@ enum class MapReader : uint8_t {
   kKnowsNoTransactions,
   kKnowsNoFormat,
   kKnowsNoLabels,
+  kKnowsFormat5,
   kKnowsAll
 };
 

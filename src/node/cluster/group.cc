@@ -312,8 +312,7 @@ void Group::found(const Membership& members) {
   for (const Member& voter : members.voters) {
     const PeerLink* link = peers_->link(voter.node);
     if (link == nullptr) continue;
-    if (!link->has(kFeature03)) format = std::min(format, StoreFormat::kOf02);
-    if (!link->has(kFeature02)) format = StoreFormat::kAnyRelease;
+    format = std::min(format, link->readable_format());
     if (known == 0) known = link->cluster_identity();
   }
   require_format(shard_->engine(), format);
@@ -581,7 +580,7 @@ GroupPeer group_peer(const PeerNet& peers, NodeId node) {
   peer.up = link->up();
   if (peer.up) peer.member = link->peer();
   peer.knows_feeds = link->has(kFeatureFeeds);
-  peer.knows_newest_format = link->has(kFeature03);
+  peer.knows_newest_format = link->readable_format() == kNewestFormat;
   peer.is_stranger = link->stranger() != 0;
   peer.has_newest_format =
       peer.up && link->store().format >= kNewestFormat && link->cluster_identity() != 0;

@@ -180,7 +180,8 @@ bool PeerLink::tell_store() {
   if (store_told_ || !context_.store || !has(kFeature02) || peer().store == 0) return true;
   StoreIs store = *context_.store;
   store.identity = context_.identity.cluster_identity;
-  if (!has(kFeature03)) store = {std::min(store.format, StoreFormat::kOf02), store.parts};
+  store.format = std::min(store.format, readable_format());
+  if (!has(kFeature03)) store = {store.format, store.parts};
   store_told_ = conn_->send(encode_message({0, 0, context_.identity.self, peer(), store}));
   return store_told_;
 }

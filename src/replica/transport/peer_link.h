@@ -103,6 +103,12 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool has(uint32_t feature) const {
     return conn_ != nullptr && (conn_->session().features & feature) != 0;
   }
+  // The newest format that the peer's release can read.
+  StoreFormat readable_format() const {
+    if (has(kFeature04)) return StoreFormat::kOf04;
+    if (has(kFeature03)) return StoreFormat::kOf03;
+    return has(kFeature02) ? StoreFormat::kOf02 : StoreFormat::kAnyRelease;
+  }
   // What the peer has last said of its store over this connection.
   const StoreIs& store() const { return store_; }
   // As PeerConn has them. While it is down there is nothing to wait for.

@@ -40,7 +40,7 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
   context_.identity.features |=
       kFeatureIdentity | kFeatureWatch | kFeatureShared | kFeatureDocuments;
   context_.identity.features |= kFeatureBalance | kFeatureUsage | kFeatureTransactions |
-                                kFeatureEvict | kFeature02 | kFeature03;
+                                kFeatureEvict | kFeature02 | kFeature03 | kFeature04;
 }
 
 PeerNet::~PeerNet() {

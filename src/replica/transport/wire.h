@@ -57,6 +57,8 @@ inline constexpr uint32_t kFeature02 = 131072;
 // The receiver is 0.3.0 or later: it knows the identity in Welcome, all of StoreIs, CommitIs, the
 // messages of reads at replicas, and all that StoreFormat::kOf03 allows.
 inline constexpr uint32_t kFeature03 = 262144;
+// The receiver is 0.4.0 or later: it knows all that StoreFormat::kOf04 allows.
+inline constexpr uint32_t kFeature04 = 524288;
 
 // What a handshake has settled.
 struct LinkSession {

@@ -304,7 +304,7 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   t.line("engine", info.name);
   t.line("durability", find_option("durability")->get(s.options));
   t.gauge("store_format", "holdfast_store_format", static_cast<uint64_t>(s.hooks.store_format()),
-          "Format of the store; 5 once the upgrade to 0.3.0 is finished, 0 while it is loaded.");
+          "Format of the store; 6 once the upgrade to 0.4.0 is finished, 0 while it is loaded.");
   t.line("identity", hex16(s.hooks.belonging().identity));
   t.line("admitted", s.hooks.belonging().is_nobody ? "no" : "yes");
   t.gauge("last_seq", "holdfast_last_seq", shards.sum(std::mem_fn(&Shard::last_seq)),

@@ -50,7 +50,7 @@ TEST_CASE("dashboard: the JSON of all that is known") {
         R"("commands_per_second":900,"clients":3,"commit_median_us":80,"commit_p99_us":250,)"
         R"("memory_bytes":4096,"disk_bytes":8192}],"shards":[],"problems":[],"remedies":[],)"
         R"("kind":"cluster",)"
-        R"("version":"0.3.0","told_by":2,"time_ms":1700,"coordinators":[],"gateways":[],)"
+        R"("version":"0.4.0","told_by":2,"time_ms":1700,"coordinators":[],"gateways":[],)"
         R"("moves":[{"number":17,"goal":16,"state":"pulling","from":1,"to":2,"slots":"0-99",)"
         R"("keys_moved":10,"keys_left":30,"waits_for":"","keys_per_second":10,"seconds_left":3}],)"
         R"("decisions":[{"revision":4,"change":"node 11 is up","time_ms":1600},)"

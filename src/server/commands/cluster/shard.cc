@@ -333,7 +333,7 @@ constexpr CommandSpec kShardRows[] = {
     kClusterRows.row("upgrade", 3, kOperatorChange & ~kLoading, {}, shard_upgrade, "0.2.0",
                      "O(N) where N is the number of nodes",
                      "Switches on all that waits for the end of an upgrade. No release before "
-                     "0.3.0 can open the data afterwards.",
+                     "0.4.0 can open the data afterwards.",
                      "FINISH"),
     kClusterRows.row("found", 2, kOperatorChange & ~kLoading, {}, shard_found, "0.3.0", "O(1)",
                      "Begins a new group or cluster, if all its first nodes are empty."),
