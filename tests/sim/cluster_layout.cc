@@ -28,6 +28,8 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   options.resp_protected_mode = false;
   options.transaction_rollback = story_.rollback;
   options.gateway_reads_nearest = story_.nearest;
+  options.gateway_ordered = story_.ordered;
+  options.cluster_lease_reads = story_.leases;
   options.compacts_eagerly = story_.compacts;
   options.cluster_secret = random_.one_in(2) ? "the secret of this cluster" : "";
   options.checkpoint_log_bytes = 4096ULL << random_.below(11);

@@ -39,6 +39,8 @@ Story::Story(uint64_t seed) {
   compacts = random.one_in(4);
   nearest = (shape == Shape::kGroup || shape == Shape::kCluster) && random.one_in(2);
   cloud = random.one_in(6);
+  leases = random.one_in(3);
+  ordered = random.one_in(2);
   if (mixtures) {
     transactions = coordinated();
     parts = true;
@@ -68,6 +70,8 @@ std::string Story::words() const {
   if (compacts) text += " compacts";
   if (nearest) text += " nearest";
   if (cloud) text += " cloud";
+  text += leases ? " leases" : " confirms";
+  text += ordered ? " ordered" : " unordered";
   if (transactions) text += " transactions";
   if (mixtures) text += " mixtures";
   return text;
