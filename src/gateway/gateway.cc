@@ -70,7 +70,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       random_(random),
       hooks_(std::move(hooks)),
       start_wall_ms_(reactor.clock().wall_ms()),
-      drawn_(random.next()),
+      drawn_(random.next() | WriteTag::kHasOneCounter),
       run_id_(draw_run_id(drawn_, random)),
       nodes_(reactor, net, options, commands_, std::to_string(drawn_), node_hooks()),
       front_(reactor, net, options,

@@ -26,6 +26,8 @@ struct CollectionLimits {
   // `segment_rows` rows.
   uint64_t document_bytes = 16 << 10;
   uint64_t segment_rows = UINT16_MAX;
+  // Likewise: the table of replies to numbered writes (store/outcomes.h) has so many bytes.
+  uint64_t outcome_bytes = 16 << 20;
 
   // Of the hash tables of large collections: drawn when the server starts, no option.
   uint64_t hash_seed = 0;

@@ -437,6 +437,7 @@ void Keyspace::clear() {
   emptied_at_.reset();
   catalog_.erase_library("", 0);
   catalog_.outcomes_ = Outcomes();
+  catalog_.outcomes_.set_max_bytes(limits_.outcome_bytes);
   catalog_.transactions_.clear();
   catalog_.feeds_.clear();
   catalog_.indexes_.clear();

@@ -129,6 +129,7 @@ class Keyspace {
   void set_limits(const CollectionLimits& limits) {
     limits_ = limits;
     limits_.hash_seed = seed_;
+    catalog_.outcomes_.set_max_bytes(limits.outcome_bytes);
   }
   const CollectionLimits& limits() const { return limits_; }
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/mutant.h"
 #include "store/key.h"
 #include "store/quoting_reply.h"
 
@@ -13,8 +14,8 @@ namespace holdfast {
 namespace {
 
 constexpr uint8_t kOutcomeHasReply = 1, kOutcomeHasUser = 2, kOutcomeQuotes = 4, kOutcomeAmends = 8;
-// Making room goes through all clients, so it is done only once for so many bytes.
-constexpr size_t kOutcomesStepBytes = Outcomes::kMaxBytes / 32;
+// Making room goes through all clients or floors, so it is done in steps: so many fill a bound.
+constexpr size_t kOutcomesSteps = 32;
 
 }  // namespace
 
@@ -90,6 +91,7 @@ Outcomes::Outcome Outcomes::find(const WriteTag& tag) const {
     const Outcome outcome = outcome_of(*client, tag.number);
     if (outcome.found != Found::kNothing) return outcome;
   }
+  if (tag.given() && tag.number <= floor_of(tag)) return {Found::kForgotten, 0, {}, tag.user};
   return {};
 }
 
@@ -100,11 +102,19 @@ std::vector<Outcomes::Outcome> Outcomes::find_of_all_users(const WriteTag& tag) 
     const Outcome outcome = outcome_of(client, tag.number);
     if (outcome.found != Found::kNothing) all.push_back(outcome);
   }
+  for (const Floors* floors : {&client_floors_, &gateway_floors_}) {
+    for (const auto& [key, floor] : *floors) {
+      const bool covers = key.sender == tag.sender() || key.sender == WriteTag::kAllClients;
+      if (all.empty() && key.gateway == tag.gateway && covers && tag.number <= floor.number) {
+        all.push_back({Found::kForgotten, 0, {}, key.user});
+      }
+    }
+  }
   return all;
 }
 
 Outcomes::Newest Outcomes::newest(const WriteTag& tag) const {
-  Newest write;
+  Newest write{floor_of(tag), {}};
   for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
     const Client* client = client_of({tag.gateway, tag.sender(), user});
     if (client == nullptr || client->done.all().empty()) continue;
@@ -173,8 +183,9 @@ void Outcomes::amend(const Key& key, const Remembered& remembered) {
 void Outcomes::note(const Remembered& remembered, Seq seq) {
   const WriteTag& tag = remembered.tag;
   newest_ = std::max(newest_, seq);
-  const size_t steps = bytes_ / kOutcomesStepBytes;
+  const size_t bytes_before = bytes_;
   const Key key{tag.gateway, tag.sender(), tag.user};
+  if (remembered.is_floor()) return raise_floor(key, tag.number);
   if (!remembered.has_reply && drop_reply(key, tag.number)) return;  // O5
   if (remembered.amends) return amend(key, remembered);
   if (clients_.empty() || clients_.back().key != key) {
@@ -211,8 +222,51 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   }
   if (client.done.all().size() > kMaxWrites) forget_below(client, client.done.all()[1].number);
   keep_long_within(kMaxLongBytes);
-  if (bytes_ >= kMaxBytes && bytes_ / kOutcomesStepBytes > steps) {
-    keep_within(kMaxBytes - kOutcomesStepBytes);
+  const size_t step = max_bytes_ / kOutcomesSteps;
+  if (bytes_ >= max_bytes_ && bytes_ / step > bytes_before / step) keep_within(max_bytes_ - step);
+}
+
+std::vector<WriteTag> Outcomes::oldest_first(const Floors& floors) {
+  std::vector<std::pair<Key, Floor>> all(floors.begin(), floors.end());
+  std::ranges::sort(all, {}, [](const auto& each) { return each.second.place; });
+  std::vector<WriteTag> tags;
+  tags.reserve(all.size());
+  for (const auto& [key, floor] : all) {
+    tags.push_back({key.gateway, key.sender, floor.number, 0, key.user});
+  }
+  return tags;
+}
+
+uint64_t Outcomes::floor_of(const WriteTag& tag) const {
+  uint64_t number = 0;
+  const auto look_at = [&](const Floors& floors, uint64_t sender) {
+    if (floors.empty()) return;
+    for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
+      const auto found = floors.find({tag.gateway, sender, user});
+      if (found != floors.end()) number = std::max(number, found->second.number);
+    }
+  };
+  look_at(client_floors_, tag.sender());
+  look_at(gateway_floors_, WriteTag::kAllClients);
+  return number;
+}
+
+// A gateway's floor also stops the writes of other clients that are still on their way. So each
+// client keeps a floor of its own for long enough that no such write is left.
+void Outcomes::raise_floor(const Key& key, uint64_t number) {
+  if (key.gateway == WriteTag::kFollower || mutant(Mutant::kRunForgotten)) return;
+  const bool of_client = key.sender != WriteTag::kAllClients;
+  Floors& floors = of_client ? client_floors_ : gateway_floors_;
+  Floor& floor = floors[key];
+  floor = {std::max(floor.number, number), ++last_floor_place_};
+  const size_t most = of_client ? max_bytes_ / kBytesPerFloor : kMaxGateways;
+  if (floors.size() <= most) return;
+  const std::vector<WriteTag> all = oldest_first(floors);
+  for (const WriteTag& old : std::span(all).first(all.size() - most + most / kOutcomesSteps)) {
+    HF_ASSERT(floors.erase({old.gateway, old.session, old.user}) == 1);
+    if (of_client && (old.gateway & WriteTag::kHasOneCounter) == WriteTag::kHasOneCounter) {
+      raise_floor({old.gateway, WriteTag::kAllClients, old.user}, old.number);
+    }
   }
 }
 
@@ -284,6 +338,8 @@ void Outcomes::keep_within(size_t bytes) {
         continue;
       }
       of_user -= kClientBytes + oldest->bytes;
+      HF_ASSERT(!oldest->done.all().empty());
+      raise_floor(oldest->key, oldest->done.all().back().number);  // O1
       for (Done& done : oldest->done.all()) drop_reply(*oldest, done);
       bytes_ -= kClientBytes + oldest->bytes;
       by_key_.erase(oldest->key);

@@ -6,12 +6,15 @@
 // entry as the changes of the write they tell of. So a write is remembered exactly where it was
 // done.
 //
-// O1  A client's number is carried out at most once, for as long as the client is remembered.
+// O1  A client's number is carried out at most once. A client that is forgotten leaves a *floor*,
+//     its highest number: any write up to that may have been done. Old floors merge into one for
+//     their gateway, which numbers the writes of all its clients with one counter.
 // O2  Numbers below the client's `first` are answered: their outcomes are gone, and they are never
 //     carried out any more.
 // O3  It is bounded: beyond kMaxBytes the client goes that wrote longest ago. Beyond
 //     kMaxClientBytes a client's further replies are not kept, and beyond kMaxWrites its `first`
-//     moves on. What a server follows (WriteTag::kFollower) is kept.
+//     moves on. What a server follows (WriteTag::kFollower) is kept. A gateway's floor goes only
+//     when about kMaxGateways others have left newer ones.
 // O4  Each user has numbers of its own: what one user has stored never affects another's write.
 // O5  Long replies have a bound of their own, kMaxLongBytes. Beyond it the oldest of them is
 //     dropped, but never the fact that its write was done.
@@ -39,6 +42,7 @@
 #include <vector>
 
 #include "base/types.h"
+#include "options/collection_limits.h"
 
 namespace holdfast {
 
@@ -57,6 +61,11 @@ struct WriteTag {
   static constexpr int kClientBits = 49;
   static constexpr uint64_t kClientMask = (uint64_t{1} << kClientBits) - 1;
   static constexpr uint64_t kMaxSeries = (kInSeries - 1) >> kClientBits;
+  // This stands in place of `session` in the floor of a whole gateway.
+  static constexpr uint64_t kAllClients = kInSeries - 1;
+  // A gateway sets these bits of its own number to say that all its clients share one counter.
+  // Those of 0.3.0 and before count for each series, so their floors cannot be merged.
+  static constexpr uint64_t kHasOneCounter = uint64_t{0xfff} << 32;
 
   uint64_t gateway = 0;  // random for each start of a gateway
   uint64_t session = 0;  // its client
@@ -91,6 +100,10 @@ struct Remembered {
   bool quotes = false;  // The reply is a QuotingReply.
   bool amends = false;  // It only spells out or drops the reply of an earlier entry.
 
+  // It tells of no single write, but that all up to its number may have been done (O1). Older
+  // versions take it for that write, and lose nothing by it.
+  bool is_floor() const { return tag.first == 0 && !has_reply && !amends; }
+
   void encode(std::string* out) const;
   std::string encode() const {
     std::string bytes;
@@ -103,10 +116,14 @@ struct Remembered {
 
 class Outcomes {
  public:
-  static constexpr size_t kMaxBytes = 16 << 20;
+  static constexpr size_t kMaxBytes = CollectionLimits().outcome_bytes;
   static constexpr size_t kMaxClientBytes = kMaxBytes / 2;
   static constexpr size_t kMaxWrites = 1 << 16;  // of a client; a gateway has fewer in flight
   static constexpr size_t kMaxLongBytes = 8 << 20;
+  static constexpr size_t kMaxGateways = 1 << 14;
+
+  // Tests replace kMaxBytes.
+  void set_max_bytes(size_t bytes) { max_bytes_ = bytes; }
 
   enum class Found : uint8_t {
     kNothing,    // it was not done
@@ -141,7 +158,7 @@ class Outcomes {
     uint64_t number = 0;  // 0: the client is not known
     std::string_view reply;
   };
-  // Returns the newest write of the tag's client, among the outcomes that find() looks at.
+  // Returns the newest write that the tag's client may have done, as far as find() looks.
   Newest newest(const WriteTag& tag) const;
 
   // The entry of the newest change.
@@ -149,10 +166,11 @@ class Outcomes {
   size_t clients() const { return clients_.size(); }
   size_t bytes() const { return bytes_ + long_bytes_; }  // as the bounds count them
   size_t memory() const {
-    return bytes() - quoted_bytes_ - clients() * (kClientBytes - kClientMemory);
+    return bytes() - quoted_bytes_ - clients() * (kClientBytes - kClientMemory) +
+           (client_floors_.size() + gateway_floors_.size()) * kFloorMemory;
   }
 
-  // In a checkpoint: effects' values, of the client first that wrote longest ago.
+  // In a checkpoint: effects' values, of the floors and then of the clients, the oldest first.
   template <typename Visit>
   void visit(const Visit& visit) const;
   // Visits the newest, up to half of each bound. More would push out those of a move's target.
@@ -195,7 +213,7 @@ class Outcomes {
   struct Client {
     Key key;
     uint64_t session = 0;  // of its newest write
-    uint64_t first = 0;
+    uint64_t first = 1;
     size_t bytes = 0;  // of `done`, without long replies
     DoneQueue done = {};
 
@@ -207,12 +225,22 @@ class Outcomes {
     }
   };
   using Clients = std::list<Client>;
+  struct Floor {
+    uint64_t number = 0;
+    uint64_t place = 0;  // in the order in which floors were last raised
+  };
+  using Floors = std::unordered_map<Key, Floor, HashKey>;
   // What a client counts for in the bounds, and about what it takes, without its writes.
   static constexpr size_t kClientBytes = 768, kClientMemory = 224;
   static constexpr size_t kDoneBytes = 64;
+  static constexpr size_t kFloorMemory = 72;
+  static constexpr size_t kBytesPerFloor = 1024;  // There are floors of clients in this proportion.
 
   static Outcome outcome_of(const Client& client, uint64_t number);
   const Client* client_of(const Key& key) const;
+  static std::vector<WriteTag> oldest_first(const Floors& floors);
+  uint64_t floor_of(const WriteTag& tag) const;
+  void raise_floor(const Key& key, uint64_t number);
   bool is_kept(const Key& key) const;
   std::pair<Client*, Done*> done_of(const Key& key, uint64_t number);
   void amend(const Key& key, const Remembered& remembered);
@@ -229,6 +257,9 @@ class Outcomes {
   std::map<uint64_t, std::pair<Key, uint64_t>> long_;  // the clients and numbers, oldest first
   uint64_t last_long_place_ = 0;
   std::set<std::tuple<uint64_t, Key, uint64_t>> quoted_;  // quoted_id(), client and number
+  Floors client_floors_, gateway_floors_;
+  uint64_t last_floor_place_ = 0;
+  size_t max_bytes_ = kMaxBytes;
   size_t bytes_ = 0, long_bytes_ = 0;
   size_t quoted_bytes_ = 0;  // They are counted above, but take no memory here.
   Seq newest_ = 0;
@@ -236,6 +267,9 @@ class Outcomes {
 
 template <typename Visit>
 void Outcomes::visit(const Visit& visit) const {
+  for (const Floors* floors : {&gateway_floors_, &client_floors_}) {
+    for (const WriteTag& floor : oldest_first(*floors)) visit(Remembered{floor});
+  }
   for (const Client& client : clients_) {
     for (const Done& done : client.done.all()) visit(client.remembered(done));
   }
@@ -243,10 +277,11 @@ void Outcomes::visit(const Visit& visit) const {
 
 template <typename Visit>
 void Outcomes::visit_for_move(const Visit& visit) const {
-  if (bytes_ <= kMaxBytes / 2 && long_bytes_ <= kMaxLongBytes / 2) return this->visit(visit);
+  if (bytes_ <= max_bytes_ / 2 && long_bytes_ <= kMaxLongBytes / 2) return this->visit(visit);
   Outcomes newest;
+  newest.set_max_bytes(max_bytes_);
   this->visit([&newest](const Remembered& remembered) { newest.note(remembered, 0); });
-  newest.keep_within(kMaxBytes / 2);
+  newest.keep_within(max_bytes_ / 2);
   newest.keep_long_within(kMaxLongBytes / 2);
   newest.visit(visit);
 }

@@ -4,6 +4,9 @@
 // client goes on with the series of one that has left, and they remember no more series than the
 // gateway has had clients at once.
 //
+// All series draw their numbers from one counter. So a single number tells a node which writes of
+// this gateway it may have forgotten (O1).
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -18,7 +21,6 @@ class WriteSeries {
  public:
   struct Series {
     uint64_t id = 0;  // 0: all are in use, and the nodes know the client by its own ID
-    uint64_t next_number = 1;
 
     uint64_t session_of(uint64_t client) const {
       if (id == 0) return client;
@@ -40,6 +42,8 @@ class WriteSeries {
   void give_back(const Series& series, bool all_answered) {
     if (series.id != 0) (all_answered ? unused_ : resting_).push_back(series);
   }
+
+  uint64_t next_number = 1;
 
  private:
   uint64_t made_ = 0;

@@ -121,14 +121,15 @@ NodeCall& Delivery::take_call() {
   if (const ClientTracking* tracking = client_.tracking.get(); tracking && tracking->caching) {
     call.caching = tracking->opt_in ? Caching::kYes : Caching::kNo;
   }
-  call.next_number = series_.next_number;
+  call.next_number = nodes_.series.next_number;
   return call;
 }
 
 void Delivery::number_write(NodeCall& call) {
   // TAG and CLIENT CACHING both have to stand right before the command. Without a NO the client
   // only gets a needless invalidation, but without a YES it would miss one.
-  if (call.caching != Caching::kYes && nodes_.are_holdfast()) call.number = series_.next_number++;
+  if (call.caching != Caching::kYes && nodes_.are_holdfast())
+    call.number = nodes_.series.next_number++;
 }
 
 // A released node would not remember such a script at all. Nor can a node that leads all shards,
@@ -139,7 +140,7 @@ void Delivery::number_at(SlotId home, NodeCall& call) {
   for (const ClusterShard& shard : topology.map().shards) ranges += shard.slots.size();
   if (!topology.map().allows(StoreFormat::kOf02)) return;
   if (ranges > 1 && topology.slots_of_all().size() == 1) return;
-  series_.next_number += (home - series_.next_number) % kSlotCount;
+  nodes_.series.next_number += (home - nodes_.series.next_number) % kSlotCount;
   number_write(call);
 }
 

@@ -99,7 +99,7 @@ class Delivery final : public ReplySink {
   void number_write(NodeCall& call);
   // Gives a script without keys a number that names the slot `home`.
   void number_at(SlotId home, NodeCall& call);
-  void number_watch(NodeCall& call) { call.number = series_.next_number++; }
+  void number_watch(NodeCall& call) { call.number = nodes_.series.next_number++; }
   void send(NodeCall& call, std::string_view bytes);
   std::string watched_key;  // The EXEC in flight depends on a watch, which began with this key.
 
