@@ -209,6 +209,8 @@ struct Command {
   const bool keeps_values;
   // A replica can answer it for the primary. That excludes cursors, which hold only at one node.
   const bool suits_replicas;
+  // It is a write whose reply has no values in it, and so is short. (SET has one with GET.)
+  const bool only_writes;
   const bool audited;  // each call goes to the log (audit.h)
   std::vector<std::unique_ptr<Command>> subcommands;
 

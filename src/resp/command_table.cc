@@ -116,6 +116,13 @@ bool may_walk_pages(const CommandSpec& spec) {
                                "sort_ro", "dump", "copy", "move", "rename", "renamenx"});
 }
 
+bool returns_values(const CommandSpec& write) {
+  const auto is_in_name = [&write](std::string_view part) { return write.name.contains(part); };
+  return std::ranges::any_of(std::array{"pop", "get", "lmove", "claim", "read", "radius", "sort",
+                                        "bitfield", "json.", "pfdebug"},
+                             is_in_name);
+}
+
 bool suits_a_replica(const CommandSpec& spec) {
   if ((spec.flags & (kReadonly | kBlocking | kAdmin)) != kReadonly) return false;
   if (is_one_of(spec.name, {"hscan", "sscan", "zscan", "touch", "freq", "idletime", "usage",
@@ -153,6 +160,7 @@ Command::Command(const CommandSpec& s, const Command* container)
       walks_pages(may_walk_pages(s)),
       keeps_values(is_one_of(s.name, {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex"})),
       suits_replicas(suits_a_replica(s)),
+      only_writes((s.flags & kWrite) != 0 && !returns_values(s)),
       audited(std::ranges::count(kAudited, full_name) > 0) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));

@@ -41,6 +41,8 @@ class ScriptHost {
   virtual bool suspends() const { return false; }
   // Before each call(): the script's machine has so many bytes.
   virtual void note_memory(size_t /*bytes*/) {}
+  // The script is about to end with an error, because its machine may take no more memory.
+  virtual void ran_out_of_memory() {}
   // For math.random, if the machine's own numbers will not do.
   virtual std::optional<int32_t> random_seed() const { return {}; }
   // How many copies of its arguments the command may make.

@@ -210,6 +210,7 @@ int LuaMachine::protected_call(int arguments, int results, int error_function) {
   budget_.ended = false;
   // What the script has left behind may take all the memory there is.
   if (std::exchange(budget_.exhausted, false) || status == LUA_ERRMEM) {
+    if (host_ != nullptr && status != 0) host_->ran_out_of_memory();
     lua_gc(lua_, LUA_GCCOLLECT, 0);
   }
   return status;

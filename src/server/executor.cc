@@ -19,6 +19,10 @@
 namespace holdfast {
 namespace {
 
+constexpr std::string_view kMayHaveWritten =
+    "UNKNOWN this command has run out of memory, and may have changed its keys; ask for less at a "
+    "time";
+
 // Whether an earlier run of the command's script or transaction has come this far.
 bool was_counted(const CommandContext& context) {
   NodeRequest& request = context.origin.request;
@@ -214,8 +218,9 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
   }
 }
 
-// What was written before the end stays, as after any other error within a command. What changes
-// data does not throw half way (Shard::emit).
+// Lack of memory is no fault of a script or transaction, so that is undone if it can be. Otherwise
+// what was written stays, as after any other error. No single effect is left half way
+// (Shard::emit).
 void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   context.reply.output().rewind(start);
   const auto start_over = [&]() -> Preparation& {
@@ -234,6 +239,7 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
     return router_.moved(route, context.command, context.args);
   };
   std::string error;
+  bool lacks_memory = true;
   try {
     throw;
   } catch (const PageIsCold& cold) {
@@ -242,8 +248,10 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
     return start_over().meet(std::move(cold));
   } catch (const ValueUnreadable&) {
     error = context.stands_in() ? redirect() : std::string(errors::kUnreadable);
+    lacks_memory = false;
   } catch (const AskPrimary&) {
     error = redirect();
+    lacks_memory = false;
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
   } catch (const ValueTooLarge&) {
@@ -251,9 +259,20 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   } catch (const std::length_error&) {
     error = errors::kTooMuchMemory;
   }
+  const Command& command = context.command;
+  const bool is_trial = context.origin.is_trial;
+  const bool undoable = is_trial || (lacks_memory ? rollback_.insist() : rollback_.active());
+  const bool may_write =
+      command.has(kWrite) || command.has(kMayReplicate) || command.has(kRunsQueue);
+  if (error == errors::kTooMuchMemory && !undoable && may_write && !context.from_source() &&
+      context.has_shard() && context.shard().has_emitted()) {
+    error = kMayHaveWritten;
+  }
+  if (command.has(kRunsQueue) && !context.starts_over()) context.client.discard_transaction();
+  context.reply.output().allow_short_reply();
   context.reply.error(error);
-  const bool undoable = context.origin.is_trial || rollback_.active();
-  if (undoable && context.command.has(kWrite)) cut_short_ = std::move(error);
+  if (undoable && (command.has(kWrite) || (is_trial && lacks_memory)))
+    cut_short_ = std::move(error);
 }
 
 std::string Executor::take_cut_short() { return std::exchange(cut_short_, {}); }

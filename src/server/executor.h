@@ -63,7 +63,7 @@ class Executor {
   // while it can be undone, starts over, unless its request has done that too often.
   void run_or_meet_pages(CommandContext& context, int64_t* clock_ns);
   // If the reply is an error, nothing has changed. With `cheap_bytes` (Rollback::begin), that
-  // holds only if a script was ended for its time, or the request starts over.
+  // holds only if a script was ended for its time, memory has run out, or the request starts over.
   void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
                     uint64_t cheap_bytes);
   // When scripts that begin now are ended, because the node's primaries would be replaced if they
@@ -78,6 +78,7 @@ class Executor {
                   std::span<const std::string_view> args, bool in_script);
   // The error of a write that was cut short in a trial or under rollback since the last call; empty
   // if none was. Such a write may have emitted some of its effects, so its whole request must fail.
+  // In a trial, so must one with a read that has run out of memory.
   std::string take_cut_short();
   // Counts a cross-shard request that has been decided.
   void count_over_shards(CommandContext& context);

@@ -326,6 +326,12 @@ void ScriptRun::note_memory(size_t bytes) {
   }
 }
 
+void ScriptRun::ran_out_of_memory() {
+  if (stopped()) return;
+  if (suspends()) return request_->fail("ERR not enough memory: the script has changed nothing");
+  context.executor.rollback().insist();
+}
+
 std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {
   if (stopped()) return std::string(errors::kScriptRunsAgain);
   if (is_overdue()) return std::string(end_for_time());

@@ -52,6 +52,7 @@ class ScriptRun final : public ScriptHost {
   std::string_view interrupt() override;
   bool suspends() const override { return request_ != nullptr; }
   void note_memory(size_t bytes) override;
+  void ran_out_of_memory() override;
   std::optional<int32_t> random_seed() const override;
   size_t copies_of(std::span<const std::string_view> args) const override;
   void kill();

@@ -1,11 +1,22 @@
 // See transaction.h.
 #include "server/transaction.h"
 
+#include <algorithm>
 #include <cstring>
 
+#include "base/text/plain_text.h"
 #include "resp/front.h"
 
 namespace holdfast {
+namespace {
+
+bool is_set_with_get(const Command& command, std::span<const std::string_view> args) {
+  const auto is_get = [](std::string_view option) { return equals_ignoring_case(option, "get"); };
+  return args.size() > 3 && command.spec.name == "set" &&
+         std::ranges::any_of(args.subspan(3), is_get);
+}
+
+}  // namespace
 
 std::string_view Transaction::keep(std::string_view bytes) {
   if (bytes.empty()) return {};
@@ -31,6 +42,7 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
     argument_bytes_ += arg.size();
   }
   flags_ |= command.flags;
+  returns_values_ = returns_values_ || !command.only_writes || is_set_with_get(command, args);
 }
 
 size_t Transaction::memory() const {
@@ -40,7 +52,7 @@ size_t Transaction::memory() const {
 
 void Transaction::end() {
   selected_ = -1;
-  crosses_slots_ = false;
+  crosses_slots_ = returns_values_ = false;
   slot_ = Route::kNoSlot;
   flags_ = 0;
   argument_bytes_ = 0;

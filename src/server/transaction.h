@@ -45,6 +45,10 @@ class Transaction {
   }
   // All flags of the queued commands (CommandFlag).
   uint32_t flags() const { return flags_; }
+  // Whether a reply that outgrows the memory could leave the writes half done.
+  bool may_fail_half_way() const {
+    return returns_values_ && commands_.size() > 1 && (flags_ & (kWrite | kMayReplicate)) != 0;
+  }
   // Bytes of the queued arguments, and of what keeps them.
   size_t argument_bytes() const { return argument_bytes_; }
   size_t memory() const;
@@ -81,6 +85,7 @@ class Transaction {
   uint32_t flags_ = 0;
   int selected_ = -1;  // by the last queued SELECT
   bool crosses_slots_ = false;
+  bool returns_values_ = false;
   int slot_ = Route::kNoSlot;
   std::optional<CommitPoint> spoiled_by_;
   size_t argument_bytes_ = 0;

@@ -86,6 +86,14 @@ class Output {
   }
   void unbound() { end_at_ = UINT64_MAX; }
   bool bounded() const { return end_at_ != UINT64_MAX; }
+  // Makes room for a number or an error whatever the bound is, so that writing it cannot throw.
+  void allow_short_reply() {
+    constexpr size_t kShortBytes = 512;
+    if (room_ >= kShortBytes) return;
+    const uint64_t end_at = std::exchange(end_at_, UINT64_MAX);
+    add_chunk(kShortBytes);
+    end_at_ = end_at;
+  }
 
   // Position of the next byte in the session's whole output.
   uint64_t position() const { return appended_; }

@@ -2,7 +2,7 @@
 //
 // EXEC runs its queue as one command, so that all effects are one entry of the log: after a crash
 // all of them are there or none. A command of the queue that fails undoes nothing, as in Redis,
-// unless rollback was asked for (server/rollback.h).
+// unless rollback was asked for (server/rollback.h), or it has run out of memory.
 #include <string>
 #include <utility>
 
@@ -79,6 +79,7 @@ void exec_command(CommandContext& c) {
   size_t number = 0;
   for (const Transaction::Queued& queued : transaction.commands()) {
     ++number;
+    c.reply.output().allow_short_reply();
     const ReplyWriter::Mark mark = c.reply.mark();
     run_queued(c, *queued.command, transaction.args(queued));
     if (c.starts_over()) return;

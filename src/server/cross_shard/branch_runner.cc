@@ -252,8 +252,7 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
     const std::string messages = front.pubsub().take_held();
     std::vector<Published> relayed = front.relay().take_pending();
     std::string cut_short = host_.executor.take_cut_short();
-    if (is_one_of_several(call) && cut_short == errors::kValueTooLarge)
-      cut_short = kTooLargeForShards;
+    if (is_one_of_several(call) && cut_short.starts_with("OOM ")) cut_short = kTooLargeForShards;
     if (!cut_short.empty() && !mutant(Mutant::kRefuseSettlement)) return cut_short;  // T10
     if (result.missing.empty()) {  // Otherwise the call will be made again.
       work.messages += messages;

@@ -110,7 +110,12 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
            may_reach_out(server_.scripting().scripts(), context, queue_of(command));
   };
   if (nesting.ends_ns != 0 || (has_script && may_reach())) return kCheapBytes;
-  return nesting.may_prepare ? std::optional(kCheaperThanReadsBytes) : std::nullopt;
+  if (nesting.may_prepare) return kCheaperThanReadsBytes;
+  // A reply may outgrow the memory when only some of the writes have run.
+  const Transaction* queue = queue_of(command);
+  const bool may_fail_half_way = (has_script && (flags & kMayReplicate) != 0) ||
+                                 (queue != nullptr && queue->may_fail_half_way());
+  return may_fail_half_way && source == nullptr ? std::optional(kCheapBytes) : std::nullopt;
 }
 
 // Begins the entry and runs the handler. `alone`: the entry is not shared with like requests.
