@@ -115,6 +115,17 @@ uint32_t wanted_types(const ScanArguments& scan) {
   return 0;
 }
 
+uint64_t keys_in_slot(const CommandContext& c, SlotId slot) {
+  Shard* shard = c.server.shards().of_slot(owning_slot(c.db(), slot));
+  return shard == nullptr ? 0 : shard->keyspace().size_of_slot(c.db(), slot);
+}
+
+void reply_scan(CommandContext& c, uint64_t cursor, const std::vector<std::string_view>& keys) {
+  c.reply.array(2);
+  c.reply.bulk(std::to_string(cursor));
+  reply_keys(c, keys);
+}
+
 void scan_command(CommandContext& c) {
   ScanArguments options;
   if (!parse_cursor(c.args[1], &options.cursor)) return c.fail(errors::kInvalidCursor);
@@ -126,6 +137,13 @@ void scan_command(CommandContext& c) {
   std::vector<std::string_view> keys;
   uint64_t seen = 0;
   uint64_t cursor = options.cursor;
+  const SlotId slot = ScanCursor::slot_of(cursor);
+  uint32_t restarts = ScanCursor::restarts_of(cursor);
+  if (ScanCursor::is_foreign(cursor, c.server.shards().hash_seed())) {
+    if (!restarts_now(restarts, keys_in_slot(c, slot), c.random()))
+      return reply_scan(c, cursor, {});
+    ++restarts;
+  }
   for (uint64_t calls = 0; calls <= options.most_buckets() && cursor != ScanCursor::kEnd; ++calls) {
     const uint64_t before = cursor;
     cursor = c.server.shards().scan(*listed, c.db(), cursor, [&](Object* object) {
@@ -135,9 +153,7 @@ void scan_command(CommandContext& c) {
     });
     if (cursor == 0 || cursor == before || seen >= options.count) break;  // before: see kInOrder
   }
-  c.reply.array(2);
-  c.reply.bulk(std::to_string(cursor));
-  reply_keys(c, keys);
+  reply_scan(c, ScanCursor::with_restarts(cursor, slot, restarts), keys);
 }
 
 // --- RANDOMKEY ---

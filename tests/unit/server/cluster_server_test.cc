@@ -325,9 +325,9 @@ TEST_CASE("cluster server: what is about all keys can be about some slots, and t
 }
 
 TEST_CASE("cluster server: a cursor of another seed begins its slot anew") {
-  const ScanCursor cursor{77, 0x12348000};
+  const ScanCursor cursor{77, 0x12340000};
   const ScanCursor same = ScanCursor::read(cursor.value(1), 1);
-  CHECK((same.slot == 77 && same.place == 0x12348000));
+  CHECK((same.slot == 77 && same.place == 0x12340000));
   const ScanCursor other = ScanCursor::read(cursor.value(1), 2);
   CHECK((other.slot == 77 && other.place == 0));
   CHECK(cursor.value(1) < 100'000'000'000'000);

@@ -1,7 +1,10 @@
 // See collection_scan.h.
 #include "server/commands/data/collection_scan.h"
 
+#include "base/mutant.h"
 #include "base/text/parse_number.h"
+#include "store/key.h"
+#include "store/slot_table.h"
 
 namespace holdfast {
 
@@ -45,6 +48,35 @@ Lookup CollectionScan::begin(ObjectType of) {
   found_ = &c_.operands();
   if (!found) reply(0);  // as in Redis, without a look at the options
   return found && !found.answered && parse_scan_options(c_, 3, this) ? found : Lookup{};
+}
+
+bool CollectionScan::take_over(MemberCursor* at, uint64_t seed, uint64_t size) const {
+  if (at->is_foreign(seed) && !mutant(Mutant::kTrustForeignCursor)) {
+    if (!restarts_now(at->restarts, size, c_.random())) return false;
+    at->place = 0;
+    ++at->restarts;
+  }
+  at->mark = MemberCursor::mark_of(seed);
+  return true;
+}
+
+// Pages can stop at any entry. So the scan goes on until the next entry is in a later step than the
+// last one, and the cursor neither skips nor repeats any.
+void CollectionScan::reply_from_pages(PagedTable& table, const PagedTable::Visit& visit) {
+  constexpr uint32_t kStep = MemberCursor::kStep;
+  MemberCursor at = MemberCursor::read(cursor);
+  if (!take_over(&at, table.seed, table.size())) return reply(at.value());
+  uint64_t last = at.place;
+  const PagedTable::Visit note_and_visit = [&](const PageEntry& entry) {
+    last = SlotTable::position_of(hash_of(entry.field(), table.seed));
+    visit(entry);
+  };
+  uint64_t next = table.scan(at.place, count, note_and_visit);
+  while (next != 0 && next / kStep == last / kStep) {
+    next = table.scan(static_cast<uint32_t>(next), 1, note_and_visit);
+  }
+  at.place = static_cast<uint32_t>(next - next % kStep);
+  reply(at.value());
 }
 
 void CollectionScan::reply(uint64_t next) {

@@ -10,6 +10,7 @@
 #include "server/commands/data/values.h"
 #include "store/glob.h"
 #include "store/parts/paged_table.h"
+#include "store/scan_cursor.h"
 
 namespace holdfast {
 
@@ -47,26 +48,33 @@ class CollectionScan : public ScanArguments {
   // Replies with what was added; `next` is the next cursor.
   void reply(uint64_t next);
 
-  // Goes through some buckets of a LinearTable as the arguments say, and replies.
+  // Goes through some buckets of a LinearTable as the arguments say, and replies. The table has the
+  // keyspace's seed, like all that are not in pages.
   template <typename Table, typename Visit>
   void reply_from(const Table& table, Visit&& visit) {
-    uint64_t position = cursor & ((uint64_t{1} << Table::kScanBits) - 1);
-    uint64_t seen = 0;
-    for (uint64_t left = most_buckets(); left > 0; --left) {
-      position = table.scan(position, [&](const auto* entry) {
+    MemberCursor at = MemberCursor::read(cursor);
+    if (!take_over(&at, c_.keyspace().limits().hash_seed, table.size())) return reply(at.value());
+    uint64_t seen = 0, buckets = 0;
+    do {
+      at.place = static_cast<uint32_t>(table.scan(at.place, [&](const auto* entry) {
         ++seen;
         visit(*entry);
-      });
-      if (position == 0 || seen >= count) break;
-    }
-    reply(position);
+      }));
+      ++buckets;
+    } while (at.place % MemberCursor::kStep != 0 ||
+             (at.place != 0 && seen < count && buckets < most_buckets()));
+    reply(at.value());
   }
   template <typename Visit>
   void reply_from(PagedTable& table, Visit&& visit) {
-    reply(table.scan(static_cast<uint32_t>(cursor), count, visit));
+    reply_from_pages(table, visit);
   }
 
  private:
+  // Makes the cursor one of a table with that seed. False: it is foreign, and stays so for now.
+  bool take_over(MemberCursor* at, uint64_t seed, uint64_t size) const;
+  void reply_from_pages(PagedTable& table, const PagedTable::Visit& visit);
+
   CommandContext& c_;
   std::string* found_ = nullptr;
   uint64_t strings_ = 0;
