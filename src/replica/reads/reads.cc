@@ -28,7 +28,10 @@ void Reads::on_ready(uint64_t token, bool ok) {
 void Reads::receive(const Message& message) {
   const ReplicaCore& core = host_.replica.core();
   if (const auto* question = std::get_if<ReadIndex>(&message.body)) {
-    answer(message.from, question->number);
+    // A replica has one question under way, so it has given up an earlier one.
+    std::erase_if(questions_, [&](const Question& each) { return each.asker == message.from; });
+    questions_.push_back({message.from, question->number, last_hold_});
+    answer_questions();
   } else if (const auto* used = std::get_if<KeysUsed>(&message.body)) {
     if (host_.serves) take(*used);
   } else if (message.epoch == core.epoch() && message.from == core.leader()) {
@@ -60,10 +63,40 @@ void Reads::ask_primary() {
   host_.replica.send(ReadIndex{question_}, host_.replica.core().leader());
 }
 
-void Reads::answer(const Member& asker, uint64_t question) {
-  confirm_lead([this, asker, question](bool leads) {
+uint64_t Reads::hold_index() {
+  holds_[++last_hold_] = UINT64_MAX;
+  return last_hold_;
+}
+
+// The caller may be in the middle of a command, so an entry that is committed counts a turn later.
+void Reads::release_index(uint64_t hold, Seq seq) {
+  holds_.at(hold) = seq;
+  if (seq > host_.committed.last.seq) return;
+  host_.reactor.post(lifetime_.guard([this] { answer_questions(); }));
+}
+
+void Reads::drop_index_holds() {
+  holds_.clear();
+  questions_.clear();
+}
+
+void Reads::answer_questions() {
+  while (!holds_.empty() && holds_.begin()->second <= host_.committed.last.seq) {
+    holds_.erase(holds_.begin());
+  }
+  while (!questions_.empty() &&
+         (holds_.empty() || holds_.begin()->first > questions_.front().last_hold)) {
+    const Question question = questions_.front();
+    questions_.pop_front();
+    answer(question);
+  }
+}
+
+void Reads::answer(const Question& question) {
+  confirm_lead([this, question](bool leads) {
     const Seq index = leads && host_.serves ? host_.committed.last.seq : 0;
-    host_.replica.send(ReadIndexIs{question, index, host_.reactor.clock().wall_ms()}, asker);
+    host_.replica.send(ReadIndexIs{question.number, index, host_.reactor.clock().wall_ms()},
+                       question.asker);
   });
 }
 
@@ -78,6 +111,7 @@ void Reads::take(const ReadIndexIs& answer) {
 }
 
 void Reads::on_applied() {
+  if (!holds_.empty()) answer_questions();
   if (!asked_.empty() && index_ != 0 && host_.committed.last.seq >= index_) end_question(true);
 }
 

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <set>
@@ -54,6 +55,14 @@ class Reads {
   // The keys that transactions over shards have pledged to write. These may have been acknowledged.
   const std::set<std::pair<DbId, std::string>>& pledged_keys();
 
+  // --- at a primary: writes that readers have to see, although the log does not show them yet ---
+  // Questions that come from now on are answered only after release_index() with this number.
+  uint64_t hold_index();
+  // They are answered when that entry is committed.
+  void release_index(uint64_t hold, Seq seq);
+  // The shard has stopped serving.
+  void drop_index_holds();
+
   // A replica has served this key. Only a primary evicts, so it is told soon.
   void note_use(DbId db, const Object& object);
 
@@ -66,9 +75,16 @@ class Reads {
   static constexpr int64_t kPatienceMs = 50;
   static constexpr int64_t kRestNs = kNsPerSecond;
 
+  struct Question {
+    Member asker;
+    uint64_t number;
+    uint64_t last_hold;  // of those before it
+  };
+
   void ask_primary();
   void end_question(bool ok);
-  void answer(const Member& asker, uint64_t question);
+  void answer_questions();
+  void answer(const Question& question);
   void take(const ReadIndexIs& answer);
   void tell_uses();
   void take(const KeysUsed& used);
@@ -76,6 +92,10 @@ class Reads {
   const Host host_;
   uint64_t last_token_ = 0;
   std::map<uint64_t, Done> at_core_;  // by their tokens
+
+  uint64_t last_hold_ = 0;
+  std::map<uint64_t, Seq> holds_;   // until these entries are committed
+  std::deque<Question> questions_;  // that wait for holds
 
   std::vector<Done> asked_, next_;  // wait for the question under way, and for the one after it
   uint64_t question_ = 0;

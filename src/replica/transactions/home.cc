@@ -300,14 +300,26 @@ void Attempt::send_calls(bool all_deferred) {
   for (auto& [shard, step] : tries) send(shard, std::move(step));
 }
 
+// Asks the branches that wrote, and when called again, those that only read. These unlock at once,
+// and a write behind them comes after this attempt. So whoever reads after that write must already
+// be kept from the old values, also where no lock is looked at (T14).
 void Attempt::pledge() {
   HF_ASSERT(deferred_.empty() && !awaits_any());  // T12
-  pledging_ = true;
-  std::map<ShardId, Pledge> pledges;
+  const bool asks_writers = !std::exchange(pledging_, true);
+  const bool is_mistaken = mutant(Mutant::kReplicaPastLock);
+  std::map<ShardId, Pledge> pledges, of_readers;
   for (auto& [shard, branch] : branches_) {
     branch.wrote = branch.wrote && keeps_ == true;
-    if (!branch.wrote && mutant(Mutant::kTrustReadBranch)) continue;
-    if (shard != id_.home || !branch.wrote) pledges[shard] = {branch.serial, branch.wrote};
+    if (!branch.wrote && !mutant(Mutant::kTrustReadBranch)) {
+      of_readers[shard] = {branch.serial, false};
+    } else if (branch.wrote && asks_writers && shard != id_.home) {
+      pledges[shard] = {branch.serial, true};
+    }
+  }
+  if (!of_readers.empty() && (pledges.empty() || is_mistaken)) {
+    pledges.merge(of_readers);
+    const auto own = branches_.find(id_.home);
+    if (own != branches_.end() && own->second.wrote && !is_mistaken) home_.own_.bind(id_);
   }
   if (pledges.empty()) state_ = State::kPledged;
   for (const auto& [shard, step] : pledges) send(shard, step);
@@ -315,7 +327,7 @@ void Attempt::pledge() {
 
 // Called when no answer is outstanding.
 void Attempt::go_on() {
-  if (keeps_ && !pledging_) {
+  if (keeps_) {
     pledge();
     if (state_ != State::kPledged) return;
   }

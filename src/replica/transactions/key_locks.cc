@@ -181,7 +181,7 @@ bool KeyLocks::is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const
 
 const KeyLocks::Owner* KeyLocks::pledged_by(int64_t time_ns) const {
   for (const Owner* owner : holders()) {
-    if (owner->pledged && owner->since_ns <= time_ns) return owner;
+    if ((owner->pledged || owner->bound) && owner->since_ns <= time_ns) return owner;
   }
   return nullptr;
 }

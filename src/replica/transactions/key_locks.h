@@ -55,6 +55,7 @@ class KeyLocks {
     AttemptId attempt;
     bool holds = false;  // its keys; until then it waits for them
     bool pledged = false;
+    bool bound = false;       // It is the home's own, and counts as pledged for readers (T14).
     int64_t came_ns = 0;      // when its request came to the home
     int64_t since_ns = 0;     // when it got its first keys
     int64_t progress_ns = 0;  // when it pledged; before that, when its home was last heard
@@ -94,7 +95,7 @@ class KeyLocks {
   const Owner* holder(DbId db, const KeyRef& key, bool writes) const;
   // Whether a holder of the key runs at an earlier time than this.
   bool is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const;
-  // The oldest owner that has pledged, of those that had their first keys by then.
+  // The oldest owner that has pledged or is bound, of those that had their first keys by then.
   const Owner* pledged_by(int64_t time_ns) const;
   // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.
   const Owner* holder(const SlotRange& slots) const;

@@ -50,6 +50,7 @@ void Participant::start() {
 void Participant::stop() {
   for (auto& [attempt, branch] : branches_) shard_.locks().release(branch);
   branches_.clear();
+  shard_.reads().drop_index_holds();
   behind_pledges_.clear();
   tallies_.clear();
   // Nobody waits here any more, so no slot is held back.
@@ -189,6 +190,7 @@ void Participant::refuse(Branch& branch, Tried::Outcome outcome, std::string_vie
 }
 
 void Participant::erase(Branch& branch) {
+  if (branch.bound) shard_.reads().release_index(branch.index_hold, shard_.last_seq());
   shard_.locks().release(branch);
   behind_pledges_.erase(branch.attempt);
   tallies_.erase(branch.attempt);
@@ -219,6 +221,14 @@ bool Participant::has(const AttemptId& attempt, const Serial& branch) const {
   const auto found = branches_.find(attempt);
   return found != branches_.end() && found->second.holds &&
          (found->second.serial == branch || mutant(Mutant::kNoBranchSerial));
+}
+
+// A branch that is gone fails the attempt at its decision.
+void Participant::bind(const AttemptId& attempt) {
+  HF_ASSERT(attempt.home == shard_.id());
+  const auto found = branches_.find(attempt);
+  if (found == branches_.end() || std::exchange(found->second.bound, true)) return;
+  found->second.index_hold = shard_.reads().hold_index();
 }
 
 void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step) {

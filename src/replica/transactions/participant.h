@@ -95,6 +95,9 @@ class Participant {
 
   // The home's own branch needs no pledge, because its effects go into the decision's entry.
   bool has(const AttemptId& attempt, const Serial& branch) const;
+  // Other shards are about to unlock what the attempt has read. From now on, readers of all keys
+  // and readers at replicas wait for the home's own branch, as they would for a pledge (T14).
+  void bind(const AttemptId& attempt);
   // Emits the effects and ends the branch. False: the device or the allocator has failed, and
   // nothing has changed. REQUIRES: a command is begun, and has emitted nothing.
   bool settle(const AttemptId& attempt);
@@ -112,6 +115,7 @@ class Participant {
     std::unique_ptr<BranchPreparation> preparation;  // of those; null if they have lacked nothing
     BranchWork work;
     Seq pledge_seq = 0;
+    uint64_t index_hold = 0;  // see Reads::hold_index(), while it is bound
     int64_t asked_ns = 0;
     int64_t heard_ns = 0;  // when its home was last heard, plus the silence that is excused
     bool vetted = true;    // false: an older program pledged it, possibly with refused effects
