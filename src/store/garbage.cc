@@ -1,6 +1,7 @@
 // See garbage.h.
 #include "store/garbage.h"
 
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "store/keyspace.h"
 
@@ -18,6 +19,22 @@ void Garbage::add(Object* object) {
   const ObjectType type = object->type();
   values_.push_back({type, Object::destroy_around_collection(object)});
   ++count_;
+}
+
+// A database's slots take far more memory than a few keys do, and one turn can drop thousands of
+// such databases. So their empty slots go at once.
+void Garbage::add(std::unique_ptr<KeySlot[]> slots, uint64_t keys) {
+  constexpr uint64_t kFewKeys = 1024;
+  if (keys == 0) return;
+  count_ += keys;
+  if (keys > kFewKeys) return databases_.push_back({std::move(slots), kSlotCount});
+  Dropped used{std::make_unique<KeySlot[]>(keys), 0};
+  for (uint32_t s = 0; s < kSlotCount; ++s) {
+    if (slots[s].table.size() == 0) continue;
+    HF_ASSERT(used.count < keys);
+    used.slots[used.count++] = std::move(slots[s]);
+  }
+  databases_.push_back(std::move(used));
 }
 
 bool Garbage::free_emptied(uint32_t limit) {
@@ -59,8 +76,9 @@ bool Garbage::collect(uint32_t limit) {
   limit = static_cast<uint32_t>(budget);
   if (free_emptied(limit)) return true;
   while (!databases_.empty() && limit > 0) {
-    while (next_slot_ < kSlotCount && limit > 0) {
-      KeySlot& s = databases_.front()[next_slot_];
+    const Dropped& dropped = databases_.front();
+    while (next_slot_ < dropped.count && limit > 0) {
+      KeySlot& s = dropped.slots[next_slot_];
       s.heap.reset();
       s.hashes.reset();
       const uint32_t freed =
@@ -70,7 +88,7 @@ bool Garbage::collect(uint32_t limit) {
       limit -= freed;
       if (s.table.size() == 0) ++next_slot_;
     }
-    if (next_slot_ == kSlotCount) {
+    if (next_slot_ == dropped.count) {
       databases_.pop_front();
       next_slot_ = 0;
     }

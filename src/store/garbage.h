@@ -49,6 +49,9 @@ class Garbage {
  private:
   friend class Keyspace;  // adds slots and databases
 
+  // Takes the kSlotCount slots of a database that has so many keys.
+  void add(std::unique_ptr<KeySlot[]> slots, uint64_t keys);
+
   struct Value {
     ObjectType type;
     Collection value;
@@ -57,11 +60,15 @@ class Garbage {
     DbId db;
     KeySlot slot;
   };
+  struct Dropped {
+    std::unique_ptr<KeySlot[]> slots;
+    uint32_t count;
+  };
 
   Keyspace& keyspace_;
   std::deque<Value> values_;
   std::deque<Emptied> emptied_;
-  std::deque<std::unique_ptr<KeySlot[]>> databases_;
+  std::deque<Dropped> databases_;
   uint32_t next_slot_ = 0;  // of the first of databases_
   uint64_t count_ = 0;
   uint64_t freed_ = 0;

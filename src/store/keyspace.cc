@@ -419,8 +419,7 @@ void Keyspace::erase(DbId db, const KeyRef& key, Seq seq) {
 void Keyspace::flush(DbId db, Seq seq) {
   Database& database = databases_[db];
   if (database.slots != nullptr) {
-    garbage_.count_ += database.size;
-    garbage_.databases_.push_back(std::move(database.slots));
+    garbage_.add(std::move(database.slots), database.size);
     database = Database();
   }
   database.flushed_at = seq;

@@ -13,6 +13,15 @@ bool empties_slots(EffectType type) {
   return type == EffectType::kEmpty || type == EffectType::kEmptyDb;
 }
 
+// No turn ends during a start, and a replica's turn can make more garbage than its end frees. An
+// element takes several bytes of the log, so this frees faster than the log can build.
+void free_garbage(Garbage& garbage, size_t applied_bytes) {
+  constexpr size_t kBytesOfElement = 2;
+  if (garbage.empty()) return;
+  garbage.collect(
+      static_cast<uint32_t>(std::min<size_t>(applied_bytes / kBytesOfElement, INT32_MAX)));
+}
+
 }  // namespace
 
 // Which effects of one entry the keyspace contains already, because it was loaded from records that
@@ -208,6 +217,7 @@ Status EntryReplay::apply_batch(std::string_view batch) {
     apply_entry(first, end, entries_[i].seq);
   }
   entries_.clear();
+  free_garbage(keyspace_.garbage(), batch.size());
   return {};
 }
 
