@@ -12,4 +12,4 @@ engine:
 durability: none  # required with engine.type mem
 
 memory:
-  limit: 0  # such as 1gb or 70%; above it, writes fail with OOM; 0: no limit
+  limit: 0  # such as 1gb or 70%; above it, writes fail with OOM; 0: until memory is used up

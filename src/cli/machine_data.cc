@@ -17,6 +17,7 @@
 #include "node/machine/machine.h"
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
+#include "node/memory.h"
 
 namespace holdfast {
 namespace {
@@ -35,6 +36,7 @@ class PrivateServer {
     options.engine_wal_bytes = configured.engine_wal_bytes;
     options.checkpoint_log_bytes = configured.checkpoint_log_bytes;
     options.memory_limit = configured.memory_limit / 2;  // both sides run at once; neither evicts
+    options.memory_available = available_memory(configured) / 2;
     options.collections = configured.collections;
     options.log = configured.log;
     options.log.level = std::max(options.log.level, LogLevel::kWarning);

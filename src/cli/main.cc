@@ -27,6 +27,7 @@
 #include "node/first_start.h"
 #include "node/gateway_process.h"
 #include "node/machine/machine.h"
+#include "node/memory.h"
 #include "node/node.h"
 
 namespace holdfast {
@@ -93,6 +94,7 @@ void say_ready(const std::vector<Address>& addresses, const Options* greeted) {
 template <typename Kind>
 int serve(Options& options, const OnReady& on_ready, const MachineNode* machine) {
   constexpr bool kHasData = std::is_same_v<Kind, Node>;
+  set_default_memory_limit(&options);
   LibeventReactor reactor;
   reactor.set_poll(options.poll_us);
   LibeventNet sockets(reactor);
@@ -109,6 +111,7 @@ int serve(Options& options, const OnReady& on_ready, const MachineNode* machine)
   std::unique_ptr<Gateway> gateway;
   std::optional<Beacon> beacon;
   ServerHooks facts = process_facts_hooks();
+  facts.process.usable_memory_bytes = available_memory(options);
   facts.change_tls = [&tls](const TlsOptions& to) { return tls.configure(to); };
   facts.certificate = [&tls] { return tls.certificate(); };
   if constexpr (kHasData) {

@@ -358,8 +358,8 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
     if (options_.mode == Mode::kGateway && hooks_.memory_used) {
-      const auto large =
-          largest_clients({&clients()}, options_.memory_limit, hooks_.memory_used(), false);
+      const auto large = largest_clients({&clients()}, options_.memory_limit_or_default(),
+                                         hooks_.memory_used(), false);
       if (large) totals.problems.push_back(*large);
     }
     if (has_own_password && nodes_.are_holdfast() &&

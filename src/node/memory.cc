@@ -3,8 +3,11 @@
 
 #include <malloc.h>
 
+#include <algorithm>
+
 #include "base/large_block.h"
 #include "base/slabs.h"
+#include "server/memory_limit.h"
 
 #ifdef HF_JEMALLOC
 #include <jemalloc/jemalloc.h>
@@ -43,6 +46,22 @@ AllocatorUsage with_own(const AllocatorUsage& from_malloc) {
 }
 
 }  // namespace
+
+uint64_t available_memory(const Options& options) {
+  return options.memory_available > 0 ? options.memory_available
+                                      : process_facts().usable_memory_bytes;
+}
+
+// A coordinator needs no limit, because it holds only the map.
+void set_default_memory_limit(Options* options) {
+  if (options->mode == Mode::kCoordinator) return;
+  uint64_t available = available_memory(*options);
+  if (options->machine_processes > 1) {
+    available -= std::min(available, kCoordinatorMemory);
+    available /= options->machine_processes;
+  }
+  options->default_memory_limit = default_memory_limit(available);
+}
 
 #ifdef HF_JEMALLOC
 

@@ -1,12 +1,22 @@
-// What the allocator knows. jemalloc in the release build; other builds ask glibc.
+// The memory of the process: how much it may take, and what the allocator knows. That is jemalloc
+// in the release build; other builds ask glibc.
 #pragma once
 
 #include <cstdint>
 #include <string>
 
 #include "base/process.h"
+#include "options/options.h"
 
 namespace holdfast {
+
+// What processes that are started together leave for each coordinator among them.
+inline constexpr uint64_t kCoordinatorMemory = 32 << 20;
+
+// memory.available, or else all of the container or machine.
+uint64_t available_memory(const Options& options);
+// Gives the process that runs with these options its default limit.
+void set_default_memory_limit(Options* options);
 
 uint64_t memory_allocated();          // bytes handed out now
 std::string memory_allocator_name();  // "jemalloc-5.3.0" or "libc"

@@ -232,7 +232,7 @@ Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& 
   shard.checkpoint_log_bytes = options_.checkpoint_log_bytes;
   shard.memory_is_short = [this](uint64_t more) {
     // What is still to come takes more memory than it has bytes.
-    const uint64_t most = options_.memory_limit / 8 * (more > 0 ? 6 : 7);
+    const uint64_t most = options_.memory_limit_or_default() / 8 * (more > 0 ? 6 : 7);
     return most > 0 && system_.facts.memory_used() + more > most;
   };
   if (system_.turn) shard.turn = [this] { system_.turn(true); };

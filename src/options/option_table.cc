@@ -266,7 +266,13 @@ const OptionSpec kTable[] = {
      "machine's memory if there is none. Above the limit, values that have not been used recently "
      "are kept only on disk and read back when needed (engine.type disk); keys stay in memory. "
      "Commands that may need more memory wait while some can be freed, and fail with OOM when none "
-     "can. The memory that INFO reports as mem_not_counted_for_evict comes on top. 0: no limit."},
+     "can. The memory that INFO reports as mem_not_counted_for_evict comes on top. 0: a default "
+     "limit keeps the process within memory.available. It never evicts keys, and refuses commands "
+     "only when that memory is used up."},
+    {memory_size(&O::memory_available), "memory.available", "", "bytes", kAtStart,
+     "The memory that the server may take in all, as a size or a percentage, if it shares its "
+     "machine or container with other programs. The default for memory.limit follows from it. 0: "
+     "all of the container or machine."},
     {choice(&O::memory_policy, kEvictionWords), "memory.policy", "maxmemory-policy", "", kRuntime,
      "Which keys to delete at memory.limit. noeviction: none; values move to disk instead. The "
      "other policies are for caches. allkeys-* may delete any key, volatile-* only keys with an "
@@ -275,8 +281,8 @@ const OptionSpec kTable[] = {
     {memory_share(&O::memory_clients), "memory.clients", "maxmemory-clients", "bytes", kRuntime,
      "Memory for the buffers of all clients together; a percentage is a share of memory.limit. "
      "Above it, the clients that take the most are disconnected. 0: they share a sixteenth of "
-     "memory.limit, at least 8 MiB, and only clients that have stopped reading are disconnected; "
-     "without memory.limit there is no bound."},
+     "memory.limit or of the default limit, at least 8 MiB, and only clients that have stopped "
+     "reading are disconnected."},
     {yes_no(&O::memory_compaction), "memory.compaction", "activedefrag", "", kRuntime,
      "Move keys and values together in the background, so that the memory between them goes back "
      "to the system."},

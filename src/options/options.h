@@ -112,7 +112,10 @@ struct Options {
   uint64_t engine_scrub_mb_per_second = 32;
   Durability durability = Durability::kAlways;
   uint64_t checkpoint_log_bytes = 256ULL << 20;  // a checkpoint starts when this much was logged
-  uint64_t memory_limit = 0;                     // 0: none
+  uint64_t memory_limit = 0;                     // 0: default_memory_limit
+  uint64_t memory_available = 0;                 // 0: all of the container or machine
+  // No option sets it: a process derives it from memory_available when it starts. 0: none.
+  uint64_t default_memory_limit = 0;
   EvictionPolicy memory_policy = EvictionPolicy::kNone;
   MemoryShare memory_clients;  // 0: see resp/client_memory.h
   bool memory_compaction = true;
@@ -212,6 +215,9 @@ struct Options {
   std::string sentinel_announce;
   bool sentinel_open = false;
 
+  uint64_t memory_limit_or_default() const {
+    return memory_limit > 0 ? memory_limit : default_memory_limit;
+  }
   const std::string& dashboard_password() const {
     return http_shares_password && http_password.empty() ? resp_password : http_password;
   }

@@ -66,7 +66,7 @@ void ClientMemory::relieve() {
     const std::vector<Client*> large = largest_first();
     if (strict()) close_largest(large);
     if (has_unused_) unchecked_flood_ = flood();
-    has_unused_ = !strict() && used_ && used_() < options_.memory_limit;
+    has_unused_ = !strict() && used_ && used_() < options_.memory_limit_or_default();
     if (!has_unused_) close_silent(large);
     if (!waiting_.empty() && floods(2)) close_slowest(large);
     slows_publishers_ = std::ranges::any_of(large, is_flooded_subscriber);

@@ -111,7 +111,7 @@ class ClientMemory {
   // Replies may share their bytes with the data, so the whole process has to be over its share too.
   bool lacks_room_for_replies() const {
     return unread_->is_full() && !strict() && used_ &&
-           used_() + sum_.passed > options_.memory_limit + limit();
+           used_() + sum_.passed > options_.memory_limit_or_default() + limit();
   }
   // To be called once a turn. `awaited`: a request waits for that room.
   void look_at_replies(bool awaited) {
@@ -136,7 +136,7 @@ class ClientMemory {
   bool strict() const { return options_.memory_clients.of(options_.memory_limit) > 0; }
   uint64_t limit() const {
     if (strict()) return options_.memory_clients.of(options_.memory_limit);
-    const uint64_t limit = options_.memory_limit;
+    const uint64_t limit = options_.memory_limit_or_default();
     return limit == 0 ? INT64_MAX : std::max(limit / kShareOfLimit, kLeastBytes);
   }
   uint64_t messages() const {

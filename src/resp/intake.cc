@@ -10,7 +10,7 @@ namespace holdfast {
 
 uint64_t Intake::budget() const {
   constexpr uint64_t kLeast = 8 << 20, kMost = 256 << 20, kShareOfLimit = 16;
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = options_.memory_limit_or_default();
   return limit == 0 ? kMost : std::clamp(limit / kShareOfLimit, kLeast, kMost);
 }
 

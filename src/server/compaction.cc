@@ -30,8 +30,8 @@ void Compaction::look(uint64_t used) {
   if (running_) return keep_pace();
   const slabs::Usage now = usage_();
   stuck_bytes_ = std::min(stuck_bytes_, unused_in(now));
-  const uint64_t share = options_.memory_limit > 0 ? options_.memory_limit / kUnusedShareOfLimit
-                                                   : now.blocks / kUnusedShareOfData;
+  uint64_t share = memory_.bytes() > 0 ? memory_.bytes() / kUnusedShareOfLimit : UINT64_MAX;
+  if (options_.memory_limit == 0) share = std::min(share, now.blocks / kUnusedShareOfData);
   const bool due = unused_in(now) > stuck_bytes_ + std::max(share, kLeastUnused);
   if ((due && options_.memory_compaction) || options_.compacts_eagerly) start();
 }
@@ -84,7 +84,7 @@ bool Compaction::step() {
 
 void Compaction::keep_pace() {
   constexpr double kAtOnce = 0.25;  // of the growth
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = memory_.bytes();
   const slabs::Usage now = usage_();
   const double progress = double(seen_bytes_) / double(std::max<uint64_t>(at_start_.blocks, 1));
   const double growth = double(limit) / kGrowthShare * (kAtOnce + (1 - kAtOnce) * progress);

@@ -229,7 +229,7 @@ void CommandContext::emit(const Effect& effect) {
 }
 
 bool CommandContext::may_make_value(uint64_t bytes) {
-  const uint64_t limit = options().memory_limit;
+  const uint64_t limit = options().memory_limit_or_default();
   if (limit == 0 || bytes < keyspace().limits().large_bytes || from_source()) return true;
   if (bytes + executor.startup_memory() <= limit) return true;
   fail("OOM this value would not fit into memory.limit; make it smaller, or raise the limit");

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/assert.h"
 #include "replica/replica.h"
 #include "server/feed/feed_trim.h"
 #include "store/parts/in_parts.h"
@@ -12,7 +13,9 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kWatchMs = 5;
-constexpr int64_t kUrgentWatchMs = 1;  // when commands wait for evictions
+constexpr int64_t kAmpleWatchMs = 100;
+constexpr uint64_t kAmpleBytes = 1 << 30;  // more than a process can fill in that time
+constexpr int64_t kUrgentWatchMs = 1;      // when commands wait for evictions
 constexpr int64_t kCoolBudgetUs = 1000;
 constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
@@ -53,9 +56,25 @@ uint64_t keys_of(Shard& shard) {
 
 }  // namespace
 
+uint64_t default_memory_limit(uint64_t available) {
+  constexpr uint64_t kLeast = 8 << 20;
+  const uint64_t most = available - available / 16;
+  if (most <= most_resident(kLeast)) return kLeast;
+  const uint64_t limit = (most - most_resident(0)) / 6 * 5;
+  HF_ASSERT(most_resident(limit) <= most);
+  return limit;
+}
+
+void MemoryLimit::add(Shard& shard) {
+  hosted_.push_back(std::make_unique<Hosted>(reactor_, shard));
+  const Keyspace& keyspace = shard.keyspace();
+  // A start leaves values on the device only if memory is short.
+  if (keyspace.cold().count() + keyspace.parts().cold_count() > 0) was_short_ = true;
+}
+
 void MemoryLimit::want(const Object& object) {
-  const uint64_t bytes = object.cold() ? object.cold_size().bytes : object.memory();
-  if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
+  const uint64_t size = object.cold() ? object.cold_size().bytes : object.memory();
+  if (bytes() == 0 || size < large_mark(bytes())) return;
   const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
   const bool has_pages =
       (is_queue(object.type()) && !object.cold()) || paged_table(&object) != nullptr;
@@ -66,7 +85,7 @@ void MemoryLimit::want(const Object& object) {
       hosted->fruitful_round = hosted->shard.keyspace().cold().rounds();
     }
   }
-  wanted_ = {std::string(object.key()), bytes, reactor_.clock().mono_ns()};
+  wanted_ = {std::string(object.key()), size, reactor_.clock().mono_ns()};
 }
 
 void MemoryLimit::want_all(const Command& command, std::span<const std::string_view> args, int db) {
@@ -110,10 +129,11 @@ void MemoryLimit::watch() {
 }
 
 void MemoryLimit::turn_end() {
-  if (options_.memory_limit > 0 && timer_ == 0 && !has_looked_) {
-    if (reactor_.clock().mono_ns() - looked_ns_ >= kWatchMs * kNsPerMs) {
+  if (bytes() > 0 && timer_ == 0 && !has_looked_) {
+    if (reactor_.clock().mono_ns() - looked_ns_ >=
+        (is_ample_ ? kAmpleWatchMs : kWatchMs) * kNsPerMs) {
       watch();
-    } else {
+    } else if (!is_ample_) {
       look_soon();
     }
   }
@@ -121,7 +141,7 @@ void MemoryLimit::turn_end() {
 }
 
 void MemoryLimit::look_soon() {
-  if (options_.memory_limit == 0 || timer_ != 0) return;
+  if (bytes() == 0 || timer_ != 0) return;
   timer_ = reactor_.run_after(over_ && frees_ && evicts() ? kUrgentWatchMs : kWatchMs, [this] {
     timer_ = 0;
     watch();
@@ -147,14 +167,15 @@ uint64_t MemoryLimit::cool_values(uint64_t used) {
 
 // False in *exhausted when there may be more.
 uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted) {
-  const uint64_t limit = options_.memory_limit, bytes = (used - low_mark(limit)) / hosted_.size();
-  const int64_t budget_us = (used > limit ? kUrgentBudgetUs : kCoolBudgetUs) / std::ssize(hosted_);
+  const uint64_t limit = bytes(), excess = (used - low_mark(limit)) / hosted_.size();
+  const int64_t budget_us =
+      (used > stretched() ? kUrgentBudgetUs : kCoolBudgetUs) / std::ssize(hosted_);
   // Only readers take memory so far, and they may bring tables in faster than those can be cut.
   const bool can_wait = !far_over_;
   Shard& shard = hosted.shard;
   Keyspace& keyspace = shard.keyspace();
   Checkpoint& checkpoint = shard.checkpoint();
-  const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [&](DbId db, Object& object) {
+  const uint64_t freed = shard.cold_values().cool(excess, budget_us, [&](DbId db, Object& object) {
     const bool is_wanted = wanted_.bytes > 0 && object.key() == wanted_.key;
     if (!checkpoint.reshapes(db, object, can_wait)) return is_wanted;
     if (is_wanted) wanted_ = {};
@@ -193,7 +214,7 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
 
 // A shard that catches up cannot be helped by evictions, which come at the end of its log.
 uint64_t MemoryLimit::cool_outdated(uint64_t used) {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (used <= limit + limit / 32 || now_ns < cool_again_ns_ || !can_cool()) return 0;
   const auto shards = hosted_.size();
@@ -211,7 +232,7 @@ uint64_t MemoryLimit::cool_outdated(uint64_t used) {
 }
 
 uint64_t MemoryLimit::evict_keys(uint64_t used) {
-  const uint64_t wanted = used - evict_mark(options_.memory_limit);
+  const uint64_t wanted = used - evict_mark(bytes());
   const auto served = shards_.served().size();
   uint64_t freed = 0;
   bool exhausted = true;
@@ -257,7 +278,7 @@ bool MemoryLimit::shares_out() const {
 }
 
 void MemoryLimit::share_out(uint64_t used) {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (used <= low_mark(limit) || now_ns - shared_out_ns_ < kShareOutMs * kNsPerMs) return;
   shared_out_ns_ = now_ns;
@@ -300,16 +321,20 @@ uint64_t MemoryLimit::evict_owed() {
 }
 
 void MemoryLimit::share_among_shards() {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
     const uint64_t share = limit / hosted_.size();
-    shard.keyspace().parts().set_memory(limit, share,
-                                        options_.memory_policy == EvictionPolicy::kNone);
+    if (is_default() && !(was_short_ && shard.cold_values().supported())) {
+      shard.keyspace().parts().set_memory(0, 0);
+    } else {
+      shard.keyspace().parts().set_memory(
+          limit, share, is_default() || options_.memory_policy == EvictionPolicy::kNone);
+    }
     shard.keyspace().parts().set_stuck(over_ && !frees_);
     if (limit == 0 || shard.replica() == nullptr) continue;
     shard.replica()->shrink_log(log_share(limit, hosted_.size()));
-    if (shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
+    if (is_default() || shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
     if (!shard.accepts_writes() || shard.wants_pause()) continue;
     // Each shard has a stream of each feed.
     trim_feeds(shard, share, reactor_.clock().wall_ms());
@@ -319,7 +344,7 @@ void MemoryLimit::share_among_shards() {
 
 // Each byte that is not committed is in memory several times.
 bool MemoryLimit::commits_lag(const Used& used) const {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   const auto bytes = [](Shard& shard) {
     return shard.accepts_writes() ? shard.uncommitted_bytes() : 0;
   };
@@ -329,7 +354,7 @@ bool MemoryLimit::commits_lag(const Used& used) const {
 // A key stays listed after it was evicted, so in a cache only a checkpoint bounds the lists.
 // Returns whether writers are to wait for it, which they do not for one that cannot go on.
 bool MemoryLimit::shorten_backlog(const Used& used) {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   if (used.all <= limit) return false;
   const uint64_t backlog =
       shards_.sum([](Shard& shard) { return shard.checkpoint().backlog_memory(); });
@@ -352,7 +377,7 @@ bool MemoryLimit::shorten_backlog(const Used& used) {
 // What a replica applies cannot be refused, and leaves memory only after a checkpoint.
 void MemoryLimit::hold_up_replicas(uint64_t used, uint64_t freed) {
   constexpr uint64_t kMuchFreed = 256 << 10;  // Less may be only what clients have just read.
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = stretched();
   if (limit == 0 || used <= limit + limit / 16 || exhausted_ || evicts()) return;
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
@@ -366,8 +391,8 @@ void MemoryLimit::hold_up_replicas(uint64_t used, uint64_t freed) {
 // Other data can usually be evicted or moved to the device. Once it cannot, only small indexes
 // grow.
 std::optional<uint64_t> MemoryLimit::most_for_indexes() const {
-  const uint64_t limit = options_.memory_limit;
-  if (limit == 0) return std::nullopt;
+  const uint64_t limit = stretched();
+  if (limit == 0 || is_ample_) return std::nullopt;
   return index_slack(limit) + (far_over_ && out_of_memory() ? 0 : limit);
 }
 
@@ -377,16 +402,31 @@ bool MemoryLimit::stops_builds(uint64_t index_bytes) const {
   constexpr uint64_t kHarmlessBytes = 1 << 20;
   const bool writers_wait = slabs_behind_ || work_behind_ || (makes_room() && can_be_freed());
   if (writers_wait) return index_bytes > kHarmlessBytes;
-  return far_over_ && index_bytes > index_slack(options_.memory_limit);
+  return far_over_ && index_bytes > index_slack(bytes());
+}
+
+// The room between a limit and its bound on resident memory is for data that comes and goes. Data
+// that stays may have it too. What is written on top of that gets a little at a time, because it
+// may be able to leave.
+void MemoryLimit::stretch(uint64_t used) {
+  fixed_bytes_ = can_be_freed() ? std::min(fixed_bytes_, used) : used;
+  stretch_ = 0;
+  const uint64_t wanted = fixed_bytes_ + bytes() / 16;
+  if (!is_default() || wanted <= bytes()) return;
+  const uint64_t all = used + most_resident(bytes());
+  const uint64_t possible = all - std::min(all, host_.resident());
+  stretch_ = std::clamp(possible, bytes(), wanted) - bytes();
 }
 
 void MemoryLimit::relieve() {
-  const uint64_t limit = options_.memory_limit;
+  const uint64_t limit = bytes();
   share_among_shards();
   for (const auto& hosted : hosted_) hosted->shard.memory_behind = false;
   const Used found = limit > 0 ? host_.used(low_mark(limit)) : Used();
   work_behind_ = shorten_backlog(found) || commits_lag(found);
   uint64_t used = found.data + found.padding;
+  is_ample_ = is_default() && found.all + kAmpleBytes < limit;
+  if (is_default() && used > limit / 2 && !std::exchange(was_short_, true)) share_among_shards();
   const int64_t now_ns = looked_ns_ = reactor_.clock().mono_ns();
   if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
   if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
@@ -403,9 +443,11 @@ void MemoryLimit::relieve() {
     freed += evicts() ? evict_keys(used - std::min(freed, used - limit)) : cool_values(used);
   }
   used -= std::min(used, freed);
-  over_ = limit > 0 && used > limit;
-  full_ = over_ && used - std::min(used, found.padding) > limit;
-  far_over_ = full_ && used > limit + index_slack(limit);
+  stretch(used);
+  over_ = limit > 0 && used > stretched();
+  // A stretched limit has no room left for padding or slack.
+  full_ = over_ && (stretch_ > 0 || used - std::min(used, found.padding) > limit);
+  far_over_ = full_ && (stretch_ > 0 || used > limit + index_slack(limit));
   frees_ = freed > 0;
   hold_up_replicas(used, freed);
   host_.compact(used);

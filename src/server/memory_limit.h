@@ -15,6 +15,11 @@
 // up. If the node made room only among its own keys, they would all go while other shards grew. So
 // it asks each of its shards for the same fraction, a little before the limit is reached.
 //
+// Without memory.limit, a default limit keeps the process within its machine or container. Nobody
+// has chosen it, so it evicts no key and trims no feed, and values keep their forms while half of
+// it is unused. It also stretches for data that cannot leave memory, until the process has used up
+// what it may take.
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -37,6 +42,12 @@
 
 namespace holdfast {
 
+// What SIZING promises of a process's resident memory, under that limit.
+inline uint64_t most_resident(uint64_t limit) { return limit + limit / 5 + (50 << 20); }
+// The limit of a process that has that much memory to itself. A sixteenth stays free, for the
+// kernel and for what the process takes between two looks.
+uint64_t default_memory_limit(uint64_t available);
+
 class MemoryLimit {
  public:
   struct Used {
@@ -49,6 +60,7 @@ class MemoryLimit {
   struct Host {
     // Up to `exact_above` the figure of the data may be too high.
     std::function<Used(uint64_t exact_above)> used;
+    std::function<uint64_t()> resident;          // bytes of the process
     std::function<void(uint64_t data)> compact;  // Compaction::look()
     std::function<bool()> follows;               // another server decides which keys there are
     std::function<void(Shard&, const Evict&)> ask_to_evict;  // its primary; empty: no cluster
@@ -67,7 +79,7 @@ class MemoryLimit {
   MemoryLimit(const MemoryLimit&) = delete;
   MemoryLimit& operator=(const MemoryLimit&) = delete;
 
-  void add(Shard& shard) { hosted_.push_back(std::make_unique<Hosted>(reactor_, shard)); }
+  void add(Shard& shard);
   void remove(const Shard& shard) {
     std::erase_if(hosted_, [&shard](const auto& hosted) { return &hosted->shard == &shard; });
   }
@@ -81,7 +93,8 @@ class MemoryLimit {
   void expect_more();
   void set_compaction_behind(bool behind) { slabs_behind_ = behind; }
 
-  uint64_t bytes() const { return options_.memory_limit; }
+  uint64_t bytes() const { return options_.memory_limit_or_default(); }
+  bool is_default() const { return options_.memory_limit == 0 && bytes() > 0; }
   uint64_t unused_bytes() const { return bytes() - std::min(bytes(), host_.used(UINT64_MAX).all); }
   // Commands that add data have to wait, or are refused.
   bool holds_up_writes() const {
@@ -127,8 +140,9 @@ class MemoryLimit {
   };
 
   bool evicts() const {
-    return options_.memory_policy != EvictionPolicy::kNone && !host_.follows();
+    return options_.memory_policy != EvictionPolicy::kNone && !is_default() && !host_.follows();
   }
+  uint64_t stretched() const { return bytes() + stretch_; }
   bool can_be_freed() const { return !exhausted_ && (evicts() || can_cool()); }
   bool can_cool() const {
     return shards_.any([](Shard& shard) { return shard.cold_values().supported(); });
@@ -136,6 +150,7 @@ class MemoryLimit {
   void want_all(const Command& command, std::span<const std::string_view> args, int db);
   void cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const Object& object);
   void relieve();
+  void stretch(uint64_t used);
   void share_among_shards();
   bool commits_lag(const Used& used) const;
   bool shorten_backlog(const Used& used);
@@ -161,6 +176,10 @@ class MemoryLimit {
   int64_t looked_ns_ = 0;
   bool has_looked_ = false;  // in this turn
   bool is_at_rest_ = true;
+  bool is_ample_ = false;     // The default limit is far away.
+  bool was_short_ = false;    // Half of the default limit has been in use.
+  uint64_t fixed_bytes_ = 0;  // of data that was found unable to leave memory
+  uint64_t stretch_ = 0;      // what is added to the default limit for it
   bool over_ = false;
   bool full_ = false;      // It is over the limit even without Used::padding.
   bool far_over_ = false;  // It is over the limit by more than the indexes' slack.

@@ -32,10 +32,10 @@ MemoryLimit::Host Server::memory_host() {
     const uint64_t padding = hooks_.malloc_padding();
     if (all + padding <= exact_above) return {all, all, padding};
     // The allocator keeps free pages for a fixed time, so fast writes leave many of them.
-    hooks_.trim_memory(trim_mark(options_.memory_limit));
+    hooks_.trim_memory(trim_mark(memory_.bytes()));
     executor_.operands();  // This frees a large buffer, which a refused write would never get to.
     const WorkMemory work = work_memory(*this);
-    const uint64_t most = options_.memory_limit / kVolumesShare;
+    const uint64_t most = memory_.bytes() / kVolumesShare;
     if (hooks_.volumes != nullptr && work.volumes > most) {
       cool_volumes(*hooks_.volumes, work.volumes - most);
     }
@@ -47,8 +47,11 @@ MemoryLimit::Host Server::memory_host() {
     const uint64_t of_buffers = is_raised ? std::min(padding, work.buffers / 4) : 0;
     return {all, all - std::min(all, work.work()), padding - of_buffers};
   };
-  return {used, [this](uint64_t data) { compaction_.look(data); }, [this] { return follows(); },
-          hooks_.ask_to_evict};
+  const auto resident = [this] {
+    return hooks_.process_usage ? hooks_.process_usage().resident_bytes : 0;
+  };
+  return {used, resident, [this](uint64_t data) { compaction_.look(data); },
+          [this] { return follows(); }, hooks_.ask_to_evict};
 }
 
 }  // namespace holdfast

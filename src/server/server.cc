@@ -272,7 +272,7 @@ void Server::every_100ms() {
   stats().peak_memory = std::max(stats().peak_memory, hooks_.used_bytes());
   shards_.set_access_clock(static_cast<uint32_t>(now_ms / 1000));
   scripting_.give_memory_back();
-  if (options_.memory_limit == 0) compaction_.look(0);
+  if (memory_.bytes() == 0) compaction_.look(0);
   expire_slice();
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/text/escape.h"
 #include "base/text/parse_number.h"
+#include "node/memory.h"
 #include "options/option_lists.h"
 
 namespace holdfast {
@@ -75,15 +76,22 @@ uint16_t LocalLayout::port(LocalNode node) const {
   return static_cast<uint16_t>(base + offset + node.index);
 }
 
-std::string LocalLayout::configuration(
-    LocalNode node, const std::string& data_dir,
-    const std::function<bool(std::string_view section)>& has_port) const {
+uint64_t LocalLayout::memory_of(LocalNode node, uint64_t memory) const {
+  constexpr int kSharesOfStorage = 3;  // A gateway, which holds only buffers, has one.
+  if (node.kind == LocalNode::kCoordinator) return kCoordinatorMemory;
+  memory -= std::min(memory / 2, kCoordinatorMemory * static_cast<uint64_t>(coordinators));
+  const uint64_t share = memory / static_cast<uint64_t>(storage * kSharesOfStorage + gateways);
+  return node.kind == LocalNode::kStorage ? share * kSharesOfStorage : share;
+}
+
+std::string LocalLayout::configuration(LocalNode node, const std::string& data_dir, uint64_t memory,
+                                       const Knows& knows) const {
   constexpr int kBuiltInGatewayOffset = 30;
   const bool coordinator = node.kind == LocalNode::kCoordinator;
   const bool gateway = node.kind == LocalNode::kGateway, stores = node.kind == LocalNode::kStorage;
   std::string out = "# Written by holdfast cluster, at each start of this node.\n";
   const auto add_port = [&](std::string_view section, int number) {
-    if (has_port(section)) out += fmt::format("{}:\n  port: {}\n", section, number);
+    if (knows(section, "port")) out += fmt::format("{}:\n  port: {}\n", section, number);
   };
   const auto add_members = [&](LocalNode::Kind kind) {
     for (const LocalNode each : nodes(kind)) {
@@ -97,6 +105,9 @@ std::string LocalLayout::configuration(
   out += fmt::format("resp:\n  port: {}\ndata:\n  dir: ", port(node));
   append_json_string(out, data_dir);
   out += '\n';
+  if (!coordinator && knows("memory", "available")) {
+    out += fmt::format("memory:\n  available: {}mb\n", memory_of(node, memory) >> 20);
+  }
   add_port("http", port(node) + kHttpOffset);
   if (gateway) {
     add_port("nbd", port(node) + kNbdOffset);
@@ -106,7 +117,7 @@ std::string LocalLayout::configuration(
   }
   const int gateway_port = stores ? base + kBuiltInGatewayOffset + node.index : port(node);
   if (stores) add_port("gateway", gateway_port);
-  if (!coordinator && has_sentinels && has_port("sentinel")) {
+  if (!coordinator && has_sentinels && knows("sentinel", "port")) {
     out += fmt::format("gateway.read_port: {}\nsentinel.port: {}\n", gateway_port + kReadOffset,
                        gateway_port + kSentinelOffset);
   }

@@ -44,9 +44,13 @@ struct LocalLayout {
   std::vector<LocalNode> nodes() const;
   std::vector<LocalNode> nodes(LocalNode::Kind kind) const;
   uint16_t port(LocalNode node) const;
-  // The node's YAML. `has_port` tells whether the program knows the option SECTION.port.
-  std::string configuration(LocalNode node, const std::string& data_dir,
-                            const std::function<bool(std::string_view section)>& has_port) const;
+  // The node's share of so much memory for all nodes.
+  uint64_t memory_of(LocalNode node, uint64_t memory) const;
+  // Tells whether the program knows the option SECTION.NAME.
+  using Knows = std::function<bool(std::string_view section, std::string_view name)>;
+  // The node's YAML. `memory` is that of all nodes together.
+  std::string configuration(LocalNode node, const std::string& data_dir, uint64_t memory,
+                            const Knows& knows) const;
 };
 
 }  // namespace holdfast

@@ -86,12 +86,12 @@ Status LocalProcesses::read_reference() {
   return ended;
 }
 
-bool LocalProcesses::has_port(std::string_view section) const {
+bool LocalProcesses::knows(std::string_view section, std::string_view name) const {
   if (program_.empty()) return true;
   bool inside = false;
   for (const std::string_view line : lines_of(reference_)) {
     if (!line.empty() && line[0] >= 'a') inside = line == std::string(section) + ":";
-    if (inside && line.starts_with("  port:")) return true;
+    if (inside && line.starts_with(fmt::format("  {}:", name))) return true;
   }
   return false;
 }
@@ -101,8 +101,9 @@ Status LocalProcesses::start(LocalNode node, const LocalLayout& layout,
   if (const Status read = read_reference(); !read.ok()) return read;
   std::error_code ignored;  // writing the configuration reports it
   std::filesystem::create_directories(file(node, ""), ignored);
-  const std::string yaml = layout.configuration(
-      node, file(node, "data"), [this](std::string_view section) { return has_port(section); });
+  const std::string yaml =
+      layout.configuration(node, file(node, "data"), process_facts().usable_memory_bytes,
+                           std::bind_front(&LocalProcesses::knows, this));
   const Status written = write_text_file(file(node, "node.yaml"), yaml);
   if (!written.ok()) return written;
   std::vector<std::string> words = {program_.empty() ? process_facts().executable : program_,

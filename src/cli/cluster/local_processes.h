@@ -43,7 +43,7 @@ class LocalProcesses {
 
   std::string file(LocalNode node, const char* name) const;
   Status read_reference();
-  bool has_port(std::string_view section) const;
+  bool knows(std::string_view section, std::string_view name) const;
 
   const std::string directory_, program_;
   std::string reference_;  // the options of `program_`, once it has been asked

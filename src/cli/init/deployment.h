@@ -46,7 +46,7 @@ struct Deployment {
   // The folders of 0.2.0 lack these three options, and that release refuses them.
   bool copies_labels = true, has_read_port = true, has_sentinel_port = true;
   std::string password, http_password, secret;
-  std::string memory = "70%";             // of a member or storage node; empty: no limit
+  std::string memory = "70%";             // of a member or storage node; empty: not set
   std::vector<std::string> names;         // that all certificates have, beside their machine's
   std::vector<Site> sites;                // by number
   std::vector<GroupMember> coordinators;  // of a cluster

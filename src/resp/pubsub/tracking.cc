@@ -142,7 +142,7 @@ uint64_t Tracking::memory() const {
 }
 
 uint64_t Tracking::share() const {
-  const uint64_t limit = all_.options().memory_limit;
+  const uint64_t limit = all_.options().memory_limit_or_default();
   return limit == 0 ? UINT64_MAX : std::max<uint64_t>(limit / 16, 4 << 20);
 }
 

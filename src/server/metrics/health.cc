@@ -171,6 +171,11 @@ class Finder {
         server_.hooks().used_bytes(), server_.admission().is_awaited(BlockReason::kReaders));
     if (clients) add(clients->name, clients->text);
     if (!server_.memory().out_of_memory()) return;
+    if (server_.memory().is_default()) {
+      return add("memory",
+                 "the memory of the machine or container is used up, and nothing can be freed: "
+                 "commands that add data are refused (OOM)");
+    }
     if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {
       return add("memory",
                  "memory.limit is reached: a single value of " + human_bytes(bytes) + " (key " +

@@ -169,10 +169,9 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
           s.hooks.process.machine_memory_bytes, "Physical memory of the machine.");
   script_figures(s, t);
   t.bytes("maxmemory", "redis_memory_max_bytes", memory.limit,
-          "The setting memory.limit; 0 means no limit.");
-  t.gauge("maxmemory_rss", "holdfast_memory_max_rss_bytes",
-          memory.limit == 0 ? 0 : most_resident(memory.limit),
-          "What used_memory_rss should stay below under memory.limit; 0 without a limit.");
+          "The setting memory.limit; 0 means that it is not set.");
+  t.gauge("maxmemory_rss", "holdfast_memory_max_rss_bytes", memory.bound,
+          "What used_memory_rss should stay below, under memory.limit or the default limit.");
   t.line("maxmemory_policy", find_option("memory.policy")->get(s.options));
   fragmentation_figures(memory, t);
   t.gauge(

@@ -78,6 +78,7 @@ MemoryReport memory_report(Server& server) {
   report.used = server.hooks().used_bytes();
   report.peak = std::max(report.used, server.stats().peak_memory);
   report.limit = server.options().memory_limit;
+  if (server.memory().bytes() > 0) report.bound = most_resident(server.memory().bytes());
   report.full = server.memory().out_of_memory();
   report.startup = hooks.startup_memory;
   if (hooks.process_usage) report.process_resident = hooks.process_usage().resident_bytes;
@@ -108,13 +109,17 @@ std::string memory_advice(const MemoryReport& report) {
   constexpr uint64_t kTooSmallToJudge = 5 << 20;  // below this, ratios are noise
   constexpr double kMuchMore = 1.5;
   std::string advice;
-  if (report.full) {
+  if (report.full && report.limit == 0) {
+    advice +=
+        "The memory of the machine or container is used up: commands that add data are refused. "
+        "Delete keys, or add memory.\n";
+  } else if (report.full) {
     advice +=
         "Memory is over memory.limit (maxmemory): commands that add data are refused. Delete "
         "keys, or raise the limit.\n";
   }
   constexpr uint64_t kOfProcess = 50 << 20;  // its code, and what the allocators keep at hand
-  if (report.limit > 0 && report.process_resident > most_resident(report.limit)) {
+  if (report.limit > 0 && report.process_resident > report.bound) {
     advice +=
         "The process holds much more memory than memory.limit (used_memory_rss). In INFO memory, "
         "mem_not_counted_for_evict and the fields behind it say what for.\n";

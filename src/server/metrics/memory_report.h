@@ -33,17 +33,15 @@ struct WorkMemory {
   uint64_t work() const { return logs + checkpoints + buffers + devices + volumes + scripts; }
 };
 
-// What SIZING promises of a process's resident memory, under that limit.
-inline uint64_t most_resident(uint64_t limit) { return limit + limit / 5 + (50 << 20); }
-
 // Cheap: it is asked for all the time while there is a limit.
 WorkMemory work_memory(Server& server);
 
 struct MemoryReport : WorkMemory {
   uint64_t used = 0;  // allocated
   uint64_t peak = 0;
-  uint64_t limit = 0;    // 0: none
-  bool full = false;     // It is reached, and nothing can be freed.
+  uint64_t limit = 0;    // memory.limit; 0: it is not set
+  uint64_t bound = 0;    // of resident memory, under that limit or the default one; 0: none
+  bool full = false;     // The limit is reached, and nothing can be freed.
   uint64_t startup = 0;  // before any data was loaded
   uint64_t clients = 0;
   uint64_t feeds = 0;    // their streams, which are data

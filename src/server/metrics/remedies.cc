@@ -59,6 +59,9 @@ constexpr Remedy kRemedies[] = {
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
      "redis-cli --bigkeys finds. For a list, stream, hash or set that the store keeps "
      "whole, finish the upgrade."},
+    {"memory", "machine or container is used up",
+     "Add memory and restart the node, or delete keys. For a cache, set memory.limit and "
+     "memory.policy."},
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},

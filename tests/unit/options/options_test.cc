@@ -118,6 +118,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"durability", "interval"},
       {"checkpoint.log_bytes", "1024"},
       {"memory.limit", "1"},
+      {"memory.available", "1"},
       {"memory.policy", "allkeys-lru"},
       {"memory.clients", "5%"},
       {"memory.compaction", "no"},
