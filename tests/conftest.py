@@ -1,5 +1,6 @@
-"""Adds some rules to pytest: a test has a time limit, its random numbers follow from a seed, a
-skip may have to be on a list, and a run in which no test has passed is a failure."""
+"""Adds some rules to pytest: a test has a time limit, its random numbers follow from a seed, its
+servers keep their bound on memory, a skip may have to be on a list, and a run in which no test has
+passed is a failure."""
 import faulthandler
 import os
 import shlex
@@ -8,7 +9,7 @@ import sys
 
 import pytest
 
-from fixtures import chance, skips
+from fixtures import chance, peaks, skips
 from fixtures.harness import ROOT
 
 LIMIT_SECONDS = float(os.environ.get("HOLDFAST_TEST_TIMEOUT", "0"))  # With 0 there is no limit.
@@ -72,6 +73,10 @@ def pytest_unconfigure(config):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
     report = (yield).get_result()
+    excesses, peaks.excesses = peaks.excesses, []
+    if report.passed and excesses and not peaks.is_excepted(name_of(item)):
+        report.outcome = "failed"
+        report.longrepr = f"{excesses[0]}\nIf SIZING allows that, say so in {peaks.EXCEPTIONS}."
     if report.failed and hasattr(report.longrepr, "addsection"):
         report.longrepr.addsection(
             "to repeat it with the same random numbers",
