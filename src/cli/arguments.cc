@@ -1,6 +1,7 @@
 // See arguments.h.
 #include "cli/arguments.h"
 
+#include <algorithm>
 #include <cstdlib>
 
 #include "base/net/net.h"
@@ -46,8 +47,27 @@ const CLI::Validator& is_path() {
 
 std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
 
+// The colon of a time of day, as in nightly-03:30, has a digit before it and two behind it.
+bool looks_remote(std::string_view text) {
+  constexpr std::string_view kDigits = "0123456789";
+  const std::string_view first = text.substr(0, text.find('/'));
+  const size_t colon = first.find(':');
+  if (colon == first.npos) return false;
+  const size_t digits_end = std::min(first.find_first_not_of(kDigits, colon + 1), first.size());
+  return colon == 0 || !kDigits.contains(first[colon - 1]) || digits_end != colon + 3;
+}
+
 void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
-  app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
+  const auto is_local = [](const std::string& text) {
+    return looks_remote(text)
+               ? "this takes only a path on this machine; if it is one, write ./" + text
+               : "";
+  };
+  app.add_option(name, out, about)
+      ->required()
+      ->transform(is_path())
+      ->check(is_given)
+      ->check(is_local);
 }
 
 void add_access(CLI::App& app, ServerChoice& out) {

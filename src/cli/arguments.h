@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "resp/protocol/resp_client.h"
@@ -13,7 +14,9 @@ namespace holdfast {
 const CLI::Validator& is_path();
 // Refuses an empty argument, which usually comes from a shell variable that is not set.
 std::string is_given(const std::string& text);
-// Adds a required path.
+// Whether the text is written as scp and rclone write another host's path: HOST:PATH.
+bool looks_remote(std::string_view text);
+// Adds a required path, which must not look remote.
 void add_path(CLI::App& app, const char* name, std::string& out, const char* about);
 // Adds the options for the user and for TLS.
 void add_access(CLI::App& app, ServerChoice& out);

@@ -3,30 +3,18 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cstdio>
 #include <map>
 
 namespace holdfast {
-namespace {
 
-// Converts as `convert` does, and warns if it accepts a number other than 0 that has no unit.
-CLI::Validator warn_without_unit(const CLI::Validator& convert, const std::string& name,
-                                 const char* unit, const char* example) {
-  const auto checked = [=](std::string& text) {
-    const bool is_bare =
-        std::ranges::none_of(text, [](unsigned char c) { return std::isalpha(c) != 0; });
-    std::string refusal = convert(text);
-    if (refusal.empty() && is_bare && text != "0") {
-      std::fprintf(stderr,
-                   "holdfast: warning: %s has no unit, so it means %s %s; add one, as in %s\n",
-                   name.c_str(), text.c_str(), unit, example);
-    }
-    return refusal;
+CLI::Validator has_unit(const std::string& examples) {
+  const auto refusal = [examples](const std::string& text) -> std::string {
+    const auto is_unit = [](unsigned char c) { return std::isalpha(c) != 0 || c == '%'; };
+    if (text == "0" || std::ranges::any_of(text, is_unit)) return {};
+    return "\"" + text + "\" needs a unit, as in " + examples;
   };
-  return {checked, ""};
+  return {refusal, ""};
 }
-
-}  // namespace
 
 CLI::Option* add_duration(CLI::App& app, const std::string& name, int64_t& seconds, int64_t least,
                           const std::string& about) {
@@ -38,18 +26,19 @@ CLI::Option* add_duration(CLI::App& app, const std::string& name, int64_t& secon
   const auto convert = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
   return app.add_option(name, seconds, about)
       ->type_name("DURATION")
-      ->transform(warn_without_unit(convert, name, "seconds", "12h or 30d"))
+      ->transform(convert)
+      ->transform(has_unit("90s, 30m, 12h or 30d"))  // The transform that is added last runs first.
       ->check(CLI::Range(least, kLongest));
 }
 
 CLI::Option* add_rate(CLI::App& app, uint64_t& bytes_per_second, const std::string& about) {
   const auto is_enough = [](const std::string& bytes) {
-    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
-                                            : "";
+    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second is too slow" : "";
   };
   return app.add_option("--rate", bytes_per_second, about)
       ->type_name("SIZE")
-      ->transform(warn_without_unit(CLI::AsSizeValue(false), "--rate", "bytes per second", "64mb"))
+      ->transform(CLI::AsSizeValue(false))
+      ->transform(has_unit("64mb"))
       ->check(is_enough);
 }
 

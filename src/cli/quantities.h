@@ -1,5 +1,5 @@
-// Options whose values have a unit. A number without one means seconds or bytes, which is rarely
-// what a person intends. Released versions accept it, so it gets a warning and not a refusal.
+// Options whose values have a unit. A number without one is refused, unless it is 0: nobody can
+// tell whether 30 was meant as days or seconds.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -8,6 +8,8 @@
 
 namespace holdfast {
 
+// Refuses a number without a unit. `examples` completes the words "as in".
+CLI::Validator has_unit(const std::string& examples);
 // Adds an option that takes a time such as 90s, 30m, 12h, 7d or 2w.
 CLI::Option* add_duration(CLI::App& app, const std::string& name, int64_t& seconds, int64_t least,
                           const std::string& about);

@@ -1,22 +1,24 @@
 // See place_argument.h.
 #include "cli/backup/place_argument.h"
 
-#include <cstdio>
+#include <algorithm>
 #include <utility>
 
+#include "base/text/plain_text.h"
 #include "cli/arguments.h"
 #include "cli/backup/object_store.h"
 
 namespace holdfast {
 namespace {
 
-// Recognizes "host:path" and "remote:path". A colon between digits is part of a time of day.
-bool looks_remote(const std::string& path) {
-  const std::string first = path.substr(0, path.find('/'));
-  const size_t colon = first.find(':');
-  if (colon == first.npos || colon == 0) return false;
-  const auto is_digit = [&](size_t at) { return first[at] >= '0' && first[at] <= '9'; };
-  return !(is_digit(colon - 1) && is_digit(colon + 1));
+// Gives the spellings of what HOST:PATH may have been meant as.
+std::string remote_spellings(const std::string& text) {
+  const size_t colon = text.find(':');
+  if (!equals_ignoring_case(text.substr(0, colon), "s3")) {
+    return "rclone:REMOTE:PATH for another host or cloud, or s3://BUCKET/PATH";
+  }
+  const size_t bucket = std::min(text.find_first_not_of('/', colon + 1), text.size());
+  return "s3://" + text.substr(bucket);
 }
 
 std::string check_backup_place(std::string& text) {
@@ -25,19 +27,13 @@ std::string check_backup_place(std::string& text) {
     if (place.ok()) text = std::move(place.value());
     return place.status().message();
   }
-  const std::string advice =
-      "write s3://BUCKET/PATH, or rclone:REMOTE:PATH for other clouds and SFTP";
-  if (text.find("://") != text.npos) return "backups cannot go to this kind of address; " + advice;
-  if (std::string refusal = is_path()(text); !refusal.empty()) return refusal;
-  // Released versions took such a name for a directory, so scripts may rely on that.
-  if (looks_remote(text)) {
-    std::fprintf(
-        stderr,
-        "holdfast: warning: %s is a directory on this machine. For another host, %s. If you "
-        "mean the directory, write ./ before it\n",
-        text.c_str(), advice.c_str());
+  if (text.contains("://")) {
+    return "backups cannot go to this kind of address; write s3://BUCKET/PATH, or "
+           "rclone:REMOTE:PATH for other clouds and SFTP";
   }
-  return {};
+  if (!looks_remote(text)) return is_path()(text);
+  return "for a directory on this machine, write ./" + text + "; otherwise " +
+         remote_spellings(text);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include "cli/arguments.h"
 #include "cli/grammar.h"
 #include "cli/init/replace_command.h"
+#include "cli/quantities.h"
 #include "options/option_table.h"
 
 namespace holdfast {
@@ -13,6 +14,7 @@ void add_memory_limit(CLI::App& app, const std::string& about, std::string& out)
   app.add_option("--memory", out, about)
       ->type_name("SIZE")
       ->check(is_given)
+      ->check(has_unit("512mb or 8gb"))
       ->check([](const std::string& text) {
         Options trial;
         return find_option("memory.limit")->set(trial, text).message();

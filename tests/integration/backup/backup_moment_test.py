@@ -1,6 +1,5 @@
 """A backup is of one server, and of one moment: whoever replicates that server, and whatever the
 clocks of a cluster say."""
-import os
 import pathlib
 import socketserver
 import subprocess
@@ -134,19 +133,6 @@ def test_it_starts_while_the_first_host_is_down_and_logs_its_course():
                 goes_on(following, directory, c)
 
 
-def test_a_number_without_a_unit_is_warned_of():
-    with Server() as server:
-        backup = ["backup", "--host", "127.0.0.1", server.directory / "b", "--port", server.port]
-        told = holdfast(*backup, "--prune", 30, "--renew", 24, "--rate", 64000)
-        for words in ("--prune has no unit, so it means 30 seconds", "24 seconds", "64000 bytes",
-                      "--prune will delete what is needed only to restore moments before 20"):
-            check(words in told, told)
-        told = holdfast(*backup, "--prune", "30s", "--renew", "24h", "--rate", 0)
-        check("warning" not in told, told)
-    told = holdfast("import", "dump.rdb", "--rate", 64000, status=64)
-    check("64000 bytes" in told, told)
-
-
 class Refuser(socketserver.BaseRequestHandler):
     def handle(self):
         while self.request.recv(1 << 16):
@@ -177,23 +163,6 @@ def test_a_single_backup_waits_while_the_map_names_a_dead_primary():
             told = backup.communicate()[1]
         check_equal(backup.returncode, 0, told)
         check_equal(restored(place, target), [0, 0, 1])
-
-
-def test_a_path_on_another_host_is_refused_or_warned_of():
-    with Server() as server, tempfile.TemporaryDirectory() as home:
-        def back_up(path):
-            return subprocess.run([BINARY, "backup", path, "--port", str(server.port)], cwd=home,
-                                  capture_output=True, text=True, timeout=60, check=False)
-
-        for path in ("me@host:/dir", "me@host:dir", "host:/dir", "host:~/dir", "host:", "[::1]:/d"):
-            check("names another host" in back_up(path).stderr, path)
-        check_equal(os.listdir(home), [])
-        # Released versions took these for directories.
-        for path, warns in (("host:dir", True), ("host:dir", True), ("s3:bucket/dir", True),
-                            ("./host:dir", False), ("2026-12-20T07:30:00", False)):
-            done = back_up(path)
-            check_equal((done.returncode, "rclone:REMOTE:PATH" in done.stderr), (0, warns), path)
-            check(os.path.exists(f"{home}/{path}/shards"), path)
 
 
 def test_an_import_that_never_began_reports_no_keys():

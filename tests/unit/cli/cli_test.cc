@@ -197,7 +197,7 @@ TEST_CASE("cli: paths, times and sizes are what people mean by them, or refused"
   }
   CHECK(parsed<BackupCommand>({"backup", "d", "--prune", "7d", "--renew", "2H"}).keep_s ==
         7 * 86'400);
-  CHECK(parsed<BackupCommand>({"backup", "d", "--renew", "3600"}).renew_s == 3600);
+  CHECK(parsed<BackupCommand>({"backup", "d", "--renew", "3600s"}).renew_s == 3600);
   CHECK(parsed<BackupCommand>({"backup", "d", "--rate", "64mb"}).bytes_per_second == 64 << 20);
   for (const std::vector<const char*>& args : {std::vector<const char*>{"backup", "gs://bucket/x"},
                                                {"backup", "$HOME/x"},
