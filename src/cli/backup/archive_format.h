@@ -3,12 +3,16 @@
 //
 //   packs/WRITER-NUMBER       what was added to the backup in a few seconds, as records
 //   manifests/WRITER-NUMBER   the outline of the backup behind that pack; written after it
+//   replaced/WRITER-0         says that a later writer has begun. That of writer 0 says that any
+//   has
 //
 // Invariants:
-//   A1  No two writers use the same name, and no name is ever given other bytes.
+//   A1  No name is ever given other bytes.
 //   A2  A manifest and the unbroken run of its writer's packs behind it are a whole backup.
 //   A3  The newest writer counts. It goes on behind what it has read, so what an older one adds
 //       later is part of nothing.
+//   A4  Whatever follows an object has a name that can be derived from it: the next pack, or the
+//       mark in `replaced`. So a reader need not trust a listing to tell where the archive ends.
 #pragma once
 
 #include <compare>
@@ -25,7 +29,8 @@
 
 namespace holdfast {
 
-inline constexpr std::string_view kPacks = "packs", kManifests = "manifests";
+inline constexpr std::string_view kPacks = "packs", kManifests = "manifests",
+                                  kReplaced = "replaced";
 
 // One run of `holdfast backup`.
 struct ArchiveWriterId {
@@ -41,6 +46,10 @@ struct ObjectName {
 
   std::string in(std::string_view folder) const;
 };
+// The name of the object which says that another writer has followed this one.
+inline std::string replaced_mark(const ArchiveWriterId& writer) {
+  return ObjectName{writer}.in(kReplaced);
+}
 // Of these names, the objects in that folder, in their order. Files of others are left out.
 std::vector<ObjectName> objects_in(std::string_view folder, const std::vector<std::string>& names);
 

@@ -95,19 +95,44 @@ Status ArchiveReader::visit(std::string_view folder, std::span<const ObjectName>
   return read.ok() ? problem : read;
 }
 
-Status ArchiveReader::open() {
-  constexpr int kFirstAnswerS = 10;  // The address may be mistyped, and no work is lost yet.
-  const auto list = [this] { return store_.list(""); };
-  const Result<std::vector<std::string>> names =
-      retries_ == Retries::kHere ? Wait("the store", {.seconds = kFirstAnswerS}).until(list)
-                                 : list();
+ArchiveWriterId ArchiveReader::newest_writer() const {
+  return manifests_.empty() ? ArchiveWriterId() : manifests_.back().writer;
+}
+
+// kUnavailable: the store has failed, or has left out the newest writer (A4).
+Status ArchiveReader::list() {
+  lacks_newest_ = false;
+  const Result<std::vector<std::string>> names = store_.list("");
   if (!names.ok()) return names.status();
   manifests_ = objects_in(kManifests, names.value());
   packs_ = objects_in(kPacks, names.value());
+  marks_ = objects_in(kReplaced, names.value());
   if (manifests_.empty() && std::ranges::binary_search(names.value(), "shards")) {
     return Status::invalid(place_ +
                            " has the files of a backup that was made in a plain directory: copy "
                            "them to this machine if need be, and name that directory");
+  }
+  if (manifests_.empty() && !packs_.empty()) return {};  // open() says what is missing.
+  const std::string mark = replaced_mark(newest_writer());
+  const Result<bool> is_replaced = store_.has(mark);
+  if (!is_replaced.ok() || !is_replaced.value()) return is_replaced.status();
+  lacks_newest_ = true;
+  return Status::unavailable(
+      fmt::format("the store does not list the newest manifests of {0}; if they are lost for good, "
+                  "delete {0}/{1}",
+                  place_, mark));
+}
+
+Status ArchiveReader::open() {
+  constexpr int kFirstAnswerS = 10;  // The address may be mistyped, and no work is lost yet.
+  if (retries_ == Retries::kByCaller) {
+    if (const Status listed = list(); !listed.ok()) return listed;
+  } else if (const Status listed =
+                 Wait("the store", {.seconds = kFirstAnswerS}).until([this] { return list(); });
+             !listed.ok()) {
+    // The moments of the writers that are listed can still be restored, but only by their times.
+    if (!lacks_newest_ || manifests_.empty()) return listed;
+    damage_ = listed.message();
   }
   if (const Status read = read_manifest(); !read.ok()) return read;
   if (outline_.writers.empty()) {
@@ -146,29 +171,36 @@ Status ArchiveReader::read_manifest() {
 }
 
 // Likewise, the very last pack may be cut short, unless a manifest shows that it once was whole.
+// The packs are followed by their names until one is missing, whatever the listing says (A4).
 Status ArchiveReader::read_newer_packs(const ArchiveWriterId& writer) {
+  constexpr uint64_t kMaxUnlisted = 512;
   const auto last_among = [&](const std::vector<ObjectName>& objects) {
     const auto later = std::ranges::upper_bound(objects, writer, {}, &ObjectName::writer);
     return later != objects.begin() && (later - 1)->writer == writer ? (later - 1)->number : 0;
   };
   const uint64_t promised = last_among(manifests_), last = std::max(promised, last_among(packs_));
-  std::vector<ObjectName> newer;
-  for (uint64_t number = last_pack_ + 1; number <= last && newer.size() <= packs_.size();) {
-    newer.push_back({writer, number++});
-  }
   bool applied = true;
-  const Status read = visit(kPacks, newer, [&](const ObjectName& name, const Records& records) {
+  const auto apply = [&](const ObjectName& name, const Records& records) {
     applied = outline_.apply(records);
     if (applied) last_pack_ = name.number;
     return applied;
-  });
+  };
+  Status read;
+  for (uint64_t unlisted = 1; read.ok() && applied && (last_pack_ < last || !outline_.closed);
+       unlisted = std::min(8 * unlisted, kMaxUnlisted)) {
+    const uint64_t listed = std::min<uint64_t>(last - std::min(last, last_pack_), packs_.size());
+    std::vector<ObjectName> newer;
+    for (uint64_t i = 1; i <= listed + unlisted; ++i) newer.push_back({writer, last_pack_ + i});
+    read = visit(kPacks, newer, apply);
+  }
   if (!applied) {
     return Status::corrupt(
         fmt::format("{}/{} is damaged", place_, outline_.pack(last_pack_ + 1).in(kPacks)));
   }
   if (!is_about_object(read)) return read;
-  const bool unfinished = read.code() == Code::kStale && last_pack_ + 1 == last && last > promised;
-  if (!unfinished) damage_ = read.message();
+  const bool is_end =
+      read.code() == Code::kStale && last_pack_ + 1 >= last && last_pack_ >= promised;
+  if (!is_end) damage_ = read.message();
   return {};
 }
 

@@ -30,8 +30,12 @@ class ArchiveReader {
   Status open();
   const ArchiveOutline& outline() const { return outline_; }
   uint64_t last_pack() const { return last_pack_; }
+  // These are what the store has listed.
   const std::vector<ObjectName>& manifests() const { return manifests_; }
   const std::vector<ObjectName>& packs() const { return packs_; }
+  const std::vector<ObjectName>& marks() const { return marks_; }
+  // The writer of the newest manifest; writer 0 if there is none.
+  ArchiveWriterId newest_writer() const;
   // Not ok: the archive once had newer moments than the outline, or may have had.
   Status damage() const { return damage_.empty() ? Status() : damaged_after(newest_ms(), damage_); }
 
@@ -50,6 +54,7 @@ class ArchiveReader {
   // Stops at the first object that cannot be used, and when `take` returns false.
   Status visit(std::string_view folder, std::span<const ObjectName> objects,
                const std::function<bool(const ObjectName&, const Records&)>& take);
+  Status list();
   Status read_manifest();
   Status read_newer_packs(const ArchiveWriterId& writer);
   const ArchiveOutline::Part& outline_of(const BackupPart& part) const;
@@ -58,7 +63,8 @@ class ArchiveReader {
   ObjectStore& store_;
   const std::string place_;
   const Retries retries_;
-  std::vector<ObjectName> manifests_, packs_;
+  std::vector<ObjectName> manifests_, packs_, marks_;
+  bool lacks_newest_ = false;  // The last listing has left out the newest writer.
   ArchiveOutline outline_;
   uint64_t last_pack_ = 0;
   std::string damage_;

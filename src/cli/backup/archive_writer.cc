@@ -38,10 +38,20 @@ Status remove_before(ObjectStore& store, uint64_t number, const ArchiveWriterId&
     const Result<std::vector<std::string>> names = store.list("");
     if (!names.ok()) return names.status();
     std::vector<std::string> unneeded;
+    const auto is_old = [&](const ObjectName& object) {
+      return object.number < number && object.writer <= writer;
+    };
+    const std::vector<ObjectName> manifests = objects_in(kManifests, names.value());
     for (const std::string_view folder : {kManifests, kPacks}) {
       for (const ObjectName& object : objects_in(folder, names.value())) {
-        if (object.number < number && object.writer <= writer)
-          unneeded.push_back(object.in(folder));
+        if (is_old(object)) unneeded.push_back(object.in(folder));
+      }
+    }
+    // A writer's mark goes with its last manifest. That of writer 0 stays.
+    const auto kept = std::ranges::find_if_not(manifests, is_old);
+    for (const ObjectName& mark : objects_in(kReplaced, names.value())) {
+      if (kept != manifests.end() && mark.writer < kept->writer && mark.writer.generation != 0) {
+        unneeded.push_back(mark.in(kReplaced));
       }
     }
     if (unneeded.size() < std::exchange(left, unneeded.size())) wait.extend();
@@ -159,18 +169,38 @@ Status ArchiveWriter::claim(const ArchiveReader& reader) {
   outline_.writers[filling_] = tried_;
   outline_.closed = false;
   if (const Status sent = send_manifest(tried_); !sent.ok()) return sent;
-  const Result<std::vector<std::string>> names = store_->list(std::string(kManifests));
-  if (!names.ok()) return names.status();
-  for (const ObjectName& manifest : objects_in(kManifests, names.value())) {
-    if (manifest.writer == tried_ || std::ranges::binary_search(reader.manifests(), manifest)) {
-      continue;
-    }
+  if (const Status alone = check_alone(reader); !alone.ok()) {
     (void)store_->remove(std::vector{ObjectName{tried_, last_pack_}.in(kManifests)});
-    return another_writer();
+    return alone;
+  }
+  // Releases before 0.4.0 wrote no marks, so even an old archive may lack that of writer 0.
+  for (const ArchiveWriterId& earlier : std::set{ArchiveWriterId(), reader.newest_writer()}) {
+    if (std::ranges::binary_search(reader.marks(), ObjectName{earlier})) continue;
+    const std::string mark = replaced_mark(earlier);
+    if (const Status put = store_->put(mark, seal_object(mark, {})); !put.ok()) return put;
   }
   id_ = tried_;
   sent_ns_ = checked_ns_ = listed_ns_ = clock_.mono_ns();
   return {};
+}
+
+// A listing that lacks this writer's own manifest may lack that of another writer too.
+Status ArchiveWriter::check_alone(const ArchiveReader& reader) {
+  constexpr int kPatienceS = 10;
+  return Wait("the store", {.seconds = kPatienceS}).until([&]() -> Status {
+    const Result<std::vector<std::string>> names = store_->list(std::string(kManifests));
+    if (!names.ok()) return names.status();
+    bool has_own = false;
+    for (const ObjectName& manifest : objects_in(kManifests, names.value())) {
+      if (manifest.writer == tried_) {
+        has_own = true;
+      } else if (!std::ranges::binary_search(reader.manifests(), manifest)) {
+        return another_writer();
+      }
+    }
+    return has_own ? Status()
+                   : Status::unavailable(place_ + " does not list what was just written");
+  });
 }
 
 // `packs`: those that the store had when it was to have all up to `last_pack`.
@@ -181,6 +211,9 @@ void ArchiveWriter::note_gaps(const std::vector<ObjectName>& packs, uint64_t las
          ++number) {
       const ObjectName pack = outline_.pack(number);
       if (std::ranges::binary_search(packs, pack)) continue;
+      // If the pack is there after all, then the listing is of no use. The next one will do.
+      const Result<bool> there = store_->has(pack.in(kPacks));
+      if (!there.ok() || there.value()) return;
       const std::string& directory = *with_gaps_.insert(place_ + "/" + path).first;
       std::fprintf(stderr, "%s cannot be restored in full, because %s is missing\n",
                    directory.c_str(), pack.in(kPacks).c_str());
@@ -222,12 +255,19 @@ Status ArchiveWriter::check_still_newest() {
     if (manifests.back().number < manifest_at_) needs_manifest_ = true;
     return {};
   }
-  const bool replaced = !manifests.empty() && manifests.back().writer > id_;
-  id_ = {};
-  outline_ = {};  // The store differs from the outline.
-  if (replaced) return another_writer();
-  return Status::corrupt("the manifests of " + place_ +
-                         " were deleted while the backup ran; start it again, on an empty path");
+  // The listing may be incomplete, so what it lacks is looked up by name.
+  const auto is_known = [&](const auto& each) { return each.second == manifests.back().writer; };
+  Result<bool> replaced = !manifests.empty() && std::ranges::none_of(outline_.writers, is_known);
+  if (!replaced.value()) replaced = store_->has(replaced_mark(id_));
+  if (!replaced.ok()) return replaced.status();
+  if (replaced.value()) {
+    id_ = {};
+    outline_ = {};  // The store differs from the outline.
+    return another_writer();
+  }
+  const Result<bool> there = store_->has(ObjectName{id_, manifest_at_}.in(kManifests));
+  if (there.ok() && !there.value()) needs_manifest_ = true;
+  return there.status();
 }
 
 // --- filling a pack ---

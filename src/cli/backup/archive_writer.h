@@ -51,6 +51,7 @@ class ArchiveWriter final : public BackupDestination {
 
   Status wait_for_silence(const ArchiveReader& reader);
   Status claim(const ArchiveReader& reader);
+  Status check_alone(const ArchiveReader& reader);
   void note_gaps(const std::vector<ObjectName>& packs, uint64_t last_pack);
   void look_for_losses();
   Status check_still_newest();

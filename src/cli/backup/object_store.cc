@@ -178,6 +178,17 @@ class RcloneStore final : public ObjectStore {
 
 }  // namespace
 
+Result<bool> ObjectStore::has(const std::string& name) {
+  bool there = false;
+  const Status status = read({&name, 1}, [&there](size_t, std::optional<std::string_view> bytes) {
+    there = bytes.has_value();
+    return true;
+  });
+  // kNotFound: the place itself does not exist yet.
+  if (!status.ok() && status.code() != Code::kNotFound) return status;
+  return there;
+}
+
 bool names_object_store(std::string_view text) { return !prefix_of_store(text).empty(); }
 
 Result<std::string> typed_object_store(std::string_view text) {

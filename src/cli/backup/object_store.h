@@ -29,12 +29,15 @@ class ObjectStore {
  public:
   virtual ~ObjectStore() = default;
 
-  // Gives the sorted names in a folder; for "", those at the top and in all its folders.
+  // Gives the sorted names in a folder; for "", those at the top and in all its folders. A store
+  // in trouble may leave names out without an error, so only has() shows that an object is missing.
   virtual Result<std::vector<std::string>> list(const std::string& folder) = 0;
   virtual Status put(const std::string& name, std::string_view bytes) = 0;
   // Visits the objects in the given order, until `visit` returns false. A missing one has no bytes.
   using Visitor = std::function<bool(size_t index, std::optional<std::string_view> bytes)>;
   virtual Status read(std::span<const std::string> names, const Visitor& visit) = 0;
+  // Fetches the object by its name.
+  Result<bool> has(const std::string& name);
   // Missing objects are no error.
   virtual Status remove(std::span<const std::string> names) = 0;
 };

@@ -73,7 +73,7 @@ def test_no_missing_or_damaged_file_gives_a_wrong_restore():
                 harm(broken / name)
                 status, value, told = restore()
                 if status == 0:  # The other manifest and the packs behind it say the same.
-                    check_equal((name.parent.name, value), ("manifests", b"2"))
+                    check(name.parent.name in ("manifests", "replaced") and value == b"2", name)
                     continue
                 check(status == 65 and value is None and str(name) in told, told)
                 check(str(name) in holdfast("verify", broken, status=65), name)
