@@ -262,7 +262,7 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
   if (!noted.ok()) return noted;
   if (!origin.value().told && !std::exchange(warned_of_origin_, true)) {
     std::fputs(
-        "feeds are left out, and another server may be taken for this one: the user needs "
+        "feeds and devices are left out: the user needs "
         "+shard|info +feed|list +wal|list +volume|list\n",
         stderr);
   }

@@ -13,6 +13,7 @@
 #include "base/text/plain_text.h"
 #include "base/text/quoted.h"
 #include "cli/backup/file_visitors.h"
+#include "node/info_reply.h"
 #include "options/option_lists.h"
 #include "resp/protocol/parser.h"
 #include "store/feed.h"
@@ -21,7 +22,7 @@ namespace holdfast {
 namespace {
 
 constexpr std::string_view kServerFile = "/server", kBesidesFile = "/besides";
-constexpr std::string_view kHasBesides = "besides\n";
+constexpr std::string_view kHasBesides = "besides\n", kIdentityWord = "identity=";
 
 Result<std::string> read_if_there(Disk& disk, const std::string& path) {
   return disk.exists(path) ? disk.read_file(path) : std::string();
@@ -58,6 +59,15 @@ Status ask_besides(RespClient& client, std::set<std::string>* lines, BackupOrigi
   return {};
 }
 
+Status ask_identity(RespClient& client, Identity* identity) {
+  constexpr int kHex = 16;
+  const Result<RespValue> info = client.ask({"INFO", "persistence"});
+  if (info.ok() && *identity == 0) {
+    (void)parse_number(info_field(info.value().text, "identity"), identity, kHex);
+  }
+  return info.status();
+}
+
 std::string sum_line(std::string_view before) {
   return fmt::format("sum {:08x}\n", crc32c(before.data(), before.size()));
 }
@@ -81,11 +91,33 @@ BesidesLines newest_lines(std::string_view text, int64_t moment_ms) {
   return {std::move(found), of_ms};
 }
 
+// Gives the address, the stores and the identity that the text of the file `server` has.
+BackupOrigin noted_origin(std::string_view text) {
+  constexpr int kHex = 16;
+  BackupOrigin noted;
+  for (const std::string_view word : kinds::split_words(text.substr(0, text.find('\n')))) {
+    if (noted.address.empty()) {
+      noted.address = word;
+    } else if (word.starts_with(kIdentityWord)) {
+      (void)parse_number(word.substr(kIdentityWord.size()), &noted.identity, kHex);
+    } else {
+      noted.stores.emplace_back(word);
+    }
+  }
+  return noted;
+}
+
+// What the server has not told stays as it was noted.
 Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
-  std::string lines = fmt::format("{} {}\n", origin.address, fmt::join(origin.stores, " "));
+  const BackupOrigin noted = noted_origin(text.value());
+  std::vector<std::string> words = origin.stores.empty() ? noted.stores : origin.stores;
+  const Identity identity = origin.identity != 0 ? origin.identity : noted.identity;
+  if (identity != 0) words.push_back(std::string(kIdentityWord) + hex16(identity));
+  if (words.empty()) return {};
+  std::string lines = fmt::format("{} {}\n", origin.address, fmt::join(words, " "));
   if (disk.exists(directory + std::string(kBesidesFile))) lines += kHasBesides;
   return lines == text.value() ? Status() : disk.replace_file(path, lines);
 }
@@ -142,7 +174,8 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
       const std::string& store = member.field("store").text;
       stores.insert(store == hex16(0) ? address : store);
     }
-    const Status asked = ask_besides(client, &besides, &origin);
+    Status asked = ask_identity(client, &origin.identity);
+    if (asked.ok()) asked = ask_besides(client, &besides, &origin);
     if (!asked.ok()) return primary_lost(shard.primary, asked);
   }
   origin.stores.assign(stores.begin(), stores.end());
@@ -150,17 +183,18 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
   return origin;
 }
 
+// A clone has the stores of its original, and only its identity tells it apart. The identity alone
+// is not enough either: a cluster keeps it even if all its storage nodes lose their disks.
 Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                     const std::string& place) {
-  if (origin.stores.empty()) return {};
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
-  const std::vector<std::string_view> words = kinds::split_words(text.value());
-  const bool known = words.empty() || std::ranges::any_of(origin.stores, [&](const auto& store) {
-                       return std::find(words.begin() + 1, words.end(), store) != words.end();
-                     });
-  if (known) return {};
+  const BackupOrigin noted = noted_origin(text.value());
+  const bool shares_a_store =
+      origin.stores.empty() || noted.stores.empty() ||
+      std::ranges::find_first_of(origin.stores, noted.stores) != origin.stores.end();
+  if (shares_a_store && !are_strangers(origin.identity, noted.identity)) return {};
   const std::string advice = place == directory
                                  ? "directory, and keep this one, which may have writes that the "
                                    "new server lacks. To overwrite it instead, remove " +
@@ -168,14 +202,14 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
                                  : "path";
   return Status::invalid(
       fmt::format("{} has the backup of {}, and {} is another server: name another {}", place,
-                  words[0], origin.address, advice));
+                  noted.address, origin.address, advice));
 }
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms) {
   Status status = check_origin(disk, directory, origin, directory);
   if (status.ok() && origin.told) status = note_besides(disk, directory, origin, now_ms);
-  return status.ok() && !origin.stores.empty() ? note_server(disk, directory, origin) : status;
+  return status.ok() ? note_server(disk, directory, origin) : status;
 }
 
 Status verify_besides(Disk& disk, const std::string& directory) {

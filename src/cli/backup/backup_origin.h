@@ -1,6 +1,7 @@
 // What a backup's directory says of the server, group or cluster that it is of, besides its keys:
 //
-//   server    by which it is known again, in one line: HOST:PORT STORE STORE...
+//   server    by which it is known again, in one line: HOST:PORT STORE STORE... identity=HEX
+//             The last word is missing until a deployment with an identity has been backed up.
 //             A second line, "besides", says that the next file exists. Older versions write none.
 //   besides   what it has that is no key, each time that this changed, one line each:
 //             MS                               nothing, since then
@@ -15,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/identity.h"
 #include "base/io/disk.h"
 #include "base/status.h"
 #include "cli/backup/backup_files.h"
@@ -30,6 +32,7 @@ struct BackupOrigin {
   std::vector<std::string> besides;  // lines without their times
   std::vector<DeviceName> devices;
   bool told = true;  // false: the user may not ask for all of that
+  Identity identity = 0;
 };
 
 // Whatever has gone wrong at a server, another attempt or another node may do. Gives the error as
