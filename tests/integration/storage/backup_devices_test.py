@@ -270,7 +270,7 @@ def test_rights_and_damage(tmp_path):
         c("ACL", "SETUSER", "backup", "on", ">secret", *RELEASED_RIGHTS)
         login = ("--port", server.port, "--user", "backup")
         password = os.environ | {"HOLDFAST_PASSWORD": "secret"}
-        said = holdfast("backup", tmp_path / "keys", *login, env=password)
+        said = holdfast("backup", tmp_path / "keys", *login, env=password, status=69)
         check('not included in the backup: wal "log"' in said, said)
         told = holdfast("restore", tmp_path / "keys", "--port", server.port, "--devices", status=1)
         check('left out: volume "disk"' in told, told)

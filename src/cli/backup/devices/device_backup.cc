@@ -14,10 +14,8 @@ namespace {
 constexpr int64_t kNeverAgain = INT64_MAX;
 constexpr int kMostDeviceCopies = 5;  // that a single backup begins
 
-bool lacks_right(const Status& why) { return why.message().starts_with("NOPERM"); }
-
 std::string why_left_out(const DeviceName& device, const Status& why) {
-  if (!lacks_right(why)) return why.message();
+  if (!why.message().starts_with("NOPERM")) return why.message();
   return device.is_volume
              ? "the user needs +volume|changes +volume|map +volume|read %R~" + device.name
              : "the user needs +wal|changes %R~" + device.name;
@@ -158,7 +156,7 @@ Status DeviceBackup::ended(const DeviceName& device, const Status& why) {
     remark("{} is left out: {}", device.text(), reason);
   }
   tries.next_ns = command_.follow ? now_ns + (is_restored ? 2 : 60) * kNsPerSecond : kNeverAgain;
-  const bool is_excused = is_restored || lacks_right(why) || why.code() == Code::kPoisoned;
+  const bool is_excused = is_restored || why.code() == Code::kPoisoned;
   if (!is_excused && !command_.follow) {
     failure_ =
         Status::unavailable("the backup has all keys, but lacks " + device.text() + ": " + reason);
