@@ -37,8 +37,7 @@ std::string command_to_admit(const std::string& name, ListedUser wanted, const L
   if (here.needs_password()) {
     if (wanted.passwords.contains("nopass")) {
       return fmt::format(
-          "# The user {} needs a password only here. Give its clients a login, and use --accept.",
-          name);
+          "# The user {} needs a password only here. Create a new user for its clients.", name);
     }
     if (here.has_rights_of(wanted)) {
       return fmt::format("ACL SETUSER {} {}", name, fmt::join(wanted.passwords, " "));
@@ -119,9 +118,17 @@ Result<std::vector<std::string>> missing_users(RespClient& theirs, RespClient& o
   if (!wanted.ok()) return wanted.status();
   auto found = list_users(ours);
   if (!found.ok()) return found.status();
+  // Where the applications have been given users of their own, `default` is the administrator,
+  // whose rights the clients of Redis's `default` are not to get.
+  const auto is_new = [&wanted](const auto& each) {
+    return each.second.on && !wanted.value().contains(each.first);
+  };
+  const bool has_administrator =
+      std::ranges::any_of(found.value(), is_new) && found.value()["default"].needs_password();
   std::vector<std::string> commands;
   for (const auto& [name, user] : wanted.value()) {
     if (!user.on || found.value()[name].admits_clients_of(user)) continue;
+    if (name == "default" && has_administrator) continue;
     commands.push_back(command_to_admit(name, user, found.value()[name]));
   }
   return commands;

@@ -165,6 +165,9 @@ Result<SharedState> ask_shared(RespClient& server) {
   for (const auto& [user, hashes] : entries_in(list.field("revoked"))) {
     state.settings[std::string(kRevokedOf) + user] = hashes;
   }
+  for (const auto& [user, hash] : entries_in(list.field("rotating"))) {
+    state.settings[std::string(kRotationOf) + user] = hash;
+  }
   return state;
 }
 

@@ -21,7 +21,7 @@ Status copy_shared(Disk& disk, std::span<const std::string> from, std::span<cons
 
 // --- between running servers ---
 
-// The state without its key, and without remarks other than revoked passwords. kNotFound: the
+// The state without its key, and without remarks other than those on passwords. kNotFound: the
 // server is too old to share anything. kInvalid: the user may not ask.
 Result<SharedState> ask_shared(RespClient& server);
 size_t count_settings(const SharedState& state);  // Remarks do not count.

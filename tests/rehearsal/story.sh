@@ -51,8 +51,6 @@ if [ $shape = group ]; then
   holdfast cli -h 10.0.0.1 -p 6379 replicaof 10.0.0.11 6379
   eventually holdfast status --host 10.0.0.1
   holdfast compare --host 10.0.0.1
-  # cut-over requires that the clients of Redis can log in.
-  for host in 10.0.0.{1,2,3}; do holdfast cli -h $host acl setuser default ">$REDISCLI_AUTH"; done
   for host in 10.0.0.{11,12,13}; do redis-cli -h $host -p 26379 sentinel remove mymaster; done
   eventually holdfast cut-over --host 10.0.0.1
   stop_applications

@@ -88,7 +88,14 @@ class Rotation {
   bool is_own_user() const {
     return user_ == (command_.server.user.empty() ? "default" : command_.server.user);
   }
-  bool is_under_way() const { return survey_.shared.users.contains(user_) && hashes_.size() > 1; }
+  bool has_old_password() const {
+    return survey_.shared.users.contains(user_) && hashes_.size() > 1;
+  }
+  bool is_under_way() const {
+    const auto remark = survey_.shared.settings.find(std::string(kRotationOf) + user_);
+    return has_old_password() && remark != survey_.shared.settings.end() &&
+           remark->second == hashes_.back();
+  }
   bool is_newest(const std::string& password) const {
     return !password.empty() && password_hash(password) == hashes_.back();
   }
@@ -266,11 +273,13 @@ Status Rotation::set_password(const std::string& password) {
   if (const Status staged = saves ? file_.stage(password) : Status(); !staged.ok()) {
     return Status::invalid(staged.message() + "; give --save FILE for the new password");
   }
-  // A password that the user has already becomes the newest by being removed and added again.
   const std::string hash = password_hash(password);
   const Status changed = Wait("the primary", {}).until([&] {
-    return surveyor_.change({"SHARE", "ACL", "SETUSER", user_, "#" + hash, "!" + hash, "#" + hash});
+    return surveyor_.change({"SHARE", "ACL", "ROTATE", user_, hash});
   });
+  if (changed.message().contains("ERR syntax error")) {
+    return Status::invalid("the primary has an older release: upgrade it, or use its own holdfast");
+  }
   if (!changed.ok()) return changed;
   std::erase(hashes_, hash);
   hashes_.push_back(hash);
@@ -320,7 +329,7 @@ void Rotation::save_in_files(const std::string& password) const {
 Status Rotation::revoke() {
   const std::string name = shell_word(user_), staged = file_.staged();
   const bool is_pending = !given_.empty() ? !is_newest(given_) : !staged.empty() && !is_under_way();
-  if (is_pending || (!is_under_way() && revoked_hashes(survey_.shared, user_).empty())) {
+  if (is_pending || (!has_old_password() && revoked_hashes(survey_.shared, user_).empty())) {
     return Status::invalid(
         fmt::format("user {} has not got a new password yet; first run: "
                     "holdfast rotate{}",
@@ -345,7 +354,7 @@ Status Rotation::revoke() {
   }
 
   const LoginSurvey before = survey_;
-  if (is_under_way()) {
+  if (has_old_password()) {
     std::vector<std::string> words = {"SHARE", "ACL", "REVOKE", user_};
     words.insert(words.end(), hashes_.begin(), hashes_.end() - 1);
     const Status changed = Wait("the primary", {}).until([&] { return surveyor_.change(words); });

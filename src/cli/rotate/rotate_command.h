@@ -1,7 +1,8 @@
 // `holdfast rotate`: gives a user a new password beside the old one, and later revokes the old one.
 //
-// The deployment alone knows how far a rotation has got: one is under way while the shared user has
-// several passwords, of which the last is the new one. So each step can be killed and repeated.
+// The deployment alone knows how far a rotation has got: one is under way while the user has
+// several passwords, of which SHARE ACL ROTATE has added the last. So each step can be killed and
+// repeated.
 #pragma once
 
 #include <string>

@@ -92,6 +92,10 @@ AclUser* Acl::authenticate(std::string_view name, std::string_view password) con
 std::string Acl::set_user(std::string_view name, std::span<const std::string_view> rules,
                           const OnChange& on_change) {
   if (acl_has_spaces(name)) return "Usernames can't contain spaces or null characters";
+  // That rule comes of a shell variable that is not set, and would let anybody in.
+  if (std::ranges::find(rules, std::string_view(">")) != rules.end()) {
+    return "Error in ACL SETUSER modifier '>': The password is empty; to need none, use nopass";
+  }
   std::vector<std::string> merged;
   std::string_view open;
   if (!merge_selectors(rules, &merged, &open)) {

@@ -12,6 +12,8 @@ namespace holdfast {
 
 // The name of a user's remark is this and the user's name.
 inline constexpr std::string_view kRevokedOf = "revoked of ";
+// During a rotation, a remark of this prefix and the user's name has the new password's hash.
+inline constexpr std::string_view kRotationOf = "rotation of ";
 
 // The hash as ACL LIST shows it.
 std::string password_hash(std::string_view password);

@@ -171,10 +171,27 @@ void share_revoke(CommandContext& c) {
     return c.fail("ERR user '" + name + "' would be left without a password: add a new one first");
   }
   if (has_lost && !put_user(c, &state, user)) return;
+  state.settings.erase(std::string(kRotationOf) + name);
+  if (log_change(c, *before, std::move(state))) c.reply.ok();
+}
+
+// SHARE ACL ROTATE user hash. A password that the user has already is removed and added again, so
+// that it becomes the newest.
+void share_rotate(CommandContext& c) {
+  if (c.argc() != 5) return c.fail();
+  const std::string name(c.args[3]), hash(c.args[4]), add = "#" + hash, remove = "!" + hash;
+  if (!may_run(c, {"ACL", "SETUSER", name})) return;
+  const std::optional<SharedState> before = state_to_change(c);
+  if (!before) return;
+  SharedState state = *before;
+  const std::string_view rules[] = {add, remove, add};
+  if (!share_user(c, &state, name, rules)) return;
+  state.settings[std::string(kRotationOf) + name] = hash;
   if (log_change(c, *before, std::move(state))) c.reply.ok();
 }
 
 void share_acl(CommandContext& c) {
+  if (c.is(2, "rotate")) return share_rotate(c);
   if (c.is(2, "revoke")) return share_revoke(c);
   const bool deletes = c.is(2, "deluser");
   if (!deletes && !c.is(2, "setuser") && !c.is(2, "load")) return c.fail();
@@ -260,8 +277,9 @@ void share_drop(CommandContext& c) {
 void share_list(CommandContext& c) {
   if (!may_run(c, {"ACL", "LIST"})) return;
   SharedState state = c.server.front().access().shared();
-  SharedState::Entries revoked;
+  SharedState::Entries revoked, rotating;
   for (const auto& [name, hashes] : state.settings) {
+    if (name.starts_with(kRotationOf)) rotating.emplace(name.substr(kRotationOf.size()), hashes);
     if (name.starts_with(kRevokedOf)) revoked.emplace(name.substr(kRevokedOf.size()), hashes);
   }
   std::erase_if(state.settings,
@@ -272,11 +290,12 @@ void share_list(CommandContext& c) {
     c.reply.map(entries.size());
     for (const auto& [name, value] : entries) facts.text(name, value);
   };
-  c.reply.map(revoked.empty() ? 3 : 4);
+  c.reply.map(3U + (revoked.empty() ? 0U : 1U) + (rotating.empty() ? 0U : 1U));
   facts.number("revision", state.revision);
   reply_entries("users", state.users);
   reply_entries("settings", state.settings);
   if (!revoked.empty()) reply_entries("revoked", revoked);
+  if (!rotating.empty()) reply_entries("rotating", rotating);
 }
 
 // SHARE LOGINS user. This node's own report comes first, and has no address.
@@ -325,7 +344,7 @@ constexpr std::string_view kPerEntry = "O(N) where N is the number of shared use
 constexpr CommandSpec kShareSubcommands[] = {
     kServerRows.row("acl", -3, kShareChanges, {}, share_acl, "0.1.0", kPerEntry,
                     "Changes users on all nodes, as ACL does when it is sent to a gateway.",
-                    "<SETUSER | DELUSER | LOAD | REVOKE> [arg [arg ...]]"),
+                    "<SETUSER | DELUSER | LOAD | ROTATE | REVOKE> [arg [arg ...]]"),
     kServerRows.row("config", -5, kShareChanges, {}, share_config, "0.1.0", kPerEntry,
                     "Changes settings on all nodes, as CONFIG does when it is sent to a gateway.",
                     "SET parameter value [parameter value ...]"),
