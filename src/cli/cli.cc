@@ -11,6 +11,7 @@
 
 #include "base/io/real_disk.h"
 #include "cli/grammar.h"
+#include "cli/notice.h"
 #include "gateway/gateway_info.h"
 #include "node/config/config.h"
 #include "node/config/typed.h"
@@ -244,6 +245,7 @@ int run_cli(int argc, const char* const* argv, const std::function<int(const Run
   if (const auto* serve = std::get_if<RunCommand>(&command)) return run(*serve);
   if (const auto* status = std::get_if<StatusCommand>(&command)) return run_status(*status);
   const auto* refuse = std::get_if<RefuseCommand>(&command);
+  if (argc > 2) remember_arguments({argv + 2, argv + argc});
   if (refuse == nullptr) return static_cast<int>(run_tool(command));
   std::fprintf(stderr, "holdfast: %s\n", refuse->message.c_str());
   return refuse->exit_code;

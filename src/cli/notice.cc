@@ -9,7 +9,6 @@
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 
 #include "cli/server_url.h"
 #include "cli/tool_output.h"
@@ -46,19 +45,20 @@ std::string lasting_place(const std::string& place) {
   return path.has_filename() ? path : path.parent_path();
 }
 
-// Returns the arguments behind the subcommand, in which hide_secrets() has overwritten the login of
-// a URL. The package's unit tells its name instead.
+std::vector<std::string>& tool_arguments() {
+  static std::vector<std::string> arguments;
+  return arguments;
+}
+
+// Returns the arguments behind the subcommand, among which only the place can have a password. The
+// package's unit tells its name instead.
 std::vector<std::string> repeating_arguments(const std::string& place) {
   const char* unit = std::getenv("BACKUP_UNIT");
   if (unit != nullptr && std::string_view(unit).starts_with(Notice::kService)) return {unit};
-  std::ifstream line("/proc/self/cmdline");
-  std::vector<std::string> words;
-  size_t index = 0, bytes = 0;
-  for (std::string word; std::getline(line, word, '\0');) {
-    if (index++ < 2) continue;
-    words.push_back(word.find("://*") != word.npos ? without_password(place) : word);
-    bytes += words.back().size() + 2;
-  }
+  std::vector<std::string> words = tool_arguments();
+  std::ranges::replace(words, place, without_password(place));
+  size_t bytes = 0;
+  for (const std::string& word : words) bytes += word.size() + 2;
   if (bytes > Notice::kMaxBytes / 2) return {lasting_place(place), "..."};
   return words;
 }
@@ -72,6 +72,10 @@ std::string own_host_and_directory() {
 }
 
 }  // namespace
+
+void remember_arguments(std::vector<std::string> arguments) {
+  tool_arguments() = std::move(arguments);
+}
 
 Result<RespValue> ask_notice(ShardFinder& finder, const Credentials& credentials,
                              const std::vector<std::string>& words) {

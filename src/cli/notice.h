@@ -23,6 +23,10 @@ namespace holdfast {
 Result<RespValue> ask_notice(ShardFinder& finder, const Credentials& credentials,
                              const std::vector<std::string>& words);
 
+// Keeps the words behind the subcommand, from which a notice makes the command that repeats its
+// work. The process's own arguments will not do, because hide_secrets() has overwritten some.
+void remember_arguments(std::vector<std::string> arguments);
+
 class NoticeKeeper {
  public:
   // `place` is as it stands on the command line. A repetition needs `repeat_with` as well.
