@@ -2,6 +2,7 @@
 #include "cli/value_comparison.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <utility>
 
@@ -11,9 +12,11 @@
 #include "cli/wait.h"
 #include "json/parse.h"
 #include "json/value.h"
+#include "node/info_reply.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/refusals.h"
 #include "store/rdb/rdb_module.h"
+#include "store/rdb/rdb_value.h"
 #include "store/types/bloom.h"
 #include "store/types/stream/stream_tag.h"
 
@@ -93,6 +96,23 @@ std::vector<std::string> texts(const RespValue& list, std::initializer_list<cons
   return all;
 }
 
+// Takes the text of INFO. Valkey has a redis_version too, which is an old one.
+bool is_newer_than_known(std::string_view info) {
+  const auto is_after = [info](std::string_view field, std::pair<int, int> newest_known) {
+    const std::string_view version = info_field(info, field);
+    const std::string_view rest = version.substr(version.find('.') + 1);
+    std::pair<int, int> release;
+    (void)parse_number(version.substr(0, version.find('.')), &release.first);
+    (void)parse_number(rest.substr(0, rest.find('.')), &release.second);
+    return release > newest_known;
+  };
+  return is_after("redis_version", {8, 10}) || is_after("valkey_version", {9, 1});
+}
+
+bool is_known_payload(std::string_view payload) {
+  return dump_is_intact(payload) && (dump_is_known(payload) || !as_known_dump(payload).empty());
+}
+
 }  // namespace
 
 bool has_changed(const RespValue& answer) {
@@ -106,7 +126,7 @@ bool is_lasting(const RespValue& time_left) {
 }
 
 const std::string& key_of_read(const std::vector<std::string>& words) {
-  return words[words[0] == "MEMORY" || words[0] == "XINFO" ? 2 : 1];
+  return words[words[0] == "MEMORY" || words[0] == "XINFO" || words[0] == "BLESS" ? 2 : 1];
 }
 
 Status refusal_of_read(const std::vector<std::string>& words, const RespValue& answer) {
@@ -186,9 +206,10 @@ Status ValueComparison::ask_both(const std::vector<Words>& questions, Answers* a
 Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
   const Result<RespValue> answer = server.ask(question);
   if (!answer.ok()) return answer.status();
-  if (!answer.value().error() || parse_redirect(answer.value().text)) return true;
-  if (answer.value().text.starts_with("ERR unknown command")) return false;
-  return with_context(question.front(), answer.value().status());
+  const RespValue& said = answer.value();
+  if (!said.error() || has_changed(said) || parse_redirect(said.text)) return true;
+  if (said.text.starts_with("ERR unknown command")) return false;
+  return with_context(question.front(), said.status());
 }
 
 Status ValueComparison::begin(std::function<Status()> between_reads) {
@@ -198,7 +219,13 @@ Status ValueComparison::begin(std::function<Status()> between_reads) {
   if (!a.ok() || !b.ok()) return a.ok() ? b.status() : a.status();
   a_fields_ = a.value();
   b_fields_ = b.value();
-  return {};
+  if (&a_ == &b_) return {};
+  const Result<RespValue> info = a_.ask({"INFO", "server"});
+  if (!info.ok()) return info.status();
+  a_is_newer_ = is_newer_than_known(info.value().text);
+  const Result<bool> blesses = a_is_newer_ ? knows(a_, {"BLESS", "GET", "no such key"}) : false;
+  a_blesses_ = blesses.ok() && blesses.value();
+  return blesses.status();
 }
 
 // --- comparing ---
@@ -221,6 +248,10 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
   for (uint64_t size = kFirstPart; status.ok() && !open.empty();) {
     received_bytes_ = 0;
     status = compare_parts(open, size);
+    for (Reading* one : open) {
+      const bool is_scanned = one->type == "set" || one->type == "hash";
+      if (!one->settled() && (is_scanned || one->at > kScanPart)) one->is_large = true;
+    }
     size = next_part_size(size, received_bytes_, kPartsBytes, kLargestPart);
     std::erase_if(open, [](const Reading* one) {
       return one->settled() || one->type == "set" || one->type == "hash";
@@ -233,6 +264,14 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
   }
   if (status.ok()) status = compare_field_times(hashes);
   if (status.ok()) status = compare_groups(streams);
+  // A large value is asked for by itself, so that no more than one is in memory.
+  std::vector<Reading*> small;
+  for (Reading* one : all) {
+    if (!a_is_newer_ || !one->differs.empty()) continue;
+    if (!one->is_large) small.push_back(one);
+    if (one->is_large && status.ok()) status = look_for_unknown({one});
+  }
+  if (status.ok() && !small.empty()) status = look_for_unknown(small);
   if (!status.ok()) return status;
   std::vector<Difference> found;
   for (const Reading& one : readings.value()) {
@@ -474,6 +513,30 @@ Status ValueComparison::compare_pending(Reading& stream, const std::string& grou
     if (!same(a[0], b[0])) stream.differs = "pending entries";
     got = a[0].elements.size();
     if (got > 0) id = next_stream_id(a[0].elements.back().elements[0].text);
+  }
+  return {};
+}
+
+// A string has nothing but its bytes, and a module's value has been read whole already. The
+// protection that BLESS gives is in no payload.
+Status ValueComparison::look_for_unknown(const std::vector<Reading*>& readings) {
+  constexpr std::array kCollections = {"list", "set", "zset", "hash", "stream"};
+  std::vector<Words> questions;
+  std::vector<Reading*> about;
+  for (Reading* one : readings) {
+    if (std::ranges::contains(kCollections, one->type)) questions.push_back({"DUMP", one->key});
+    if (a_blesses_) questions.push_back({"BLESS", "GET", one->key});
+    about.resize(questions.size(), one);
+  }
+  const Result<Answers> answers = ask(a_, questions);
+  if (!answers.ok()) return answers.status();
+  for (size_t i = 0; i < questions.size(); ++i) {
+    const RespValue& answer = answers.value()[i];
+    if (!answer.elements.empty()) {
+      about[i]->differs = "protection by BLESS, which Holdfast lacks";
+    } else if (!answer.error() && !answer.text.empty() && !is_known_payload(answer.text)) {
+      about[i]->differs = "something that Holdfast lacks, such as members that expire";
+    }
   }
   return {};
 }

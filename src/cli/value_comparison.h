@@ -3,6 +3,10 @@
 //
 // Values are read in parts, so that no more than one part of each is in memory. Fields of a hash
 // that have expired on both sides, or are about to, make no difference.
+//
+// A release that is newer than this program can keep things in a key that those reads do not show,
+// as Redis 8.12 does with the expiry of a set's members. Only DUMP has all of a value, so a key of
+// such a server counts as equal only if its payload is of a known type.
 #pragma once
 
 #include <cstdint>
@@ -61,6 +65,7 @@ class ValueComparison {
     std::string id = "-";       // of a stream: where to go on
     bool whole = false;         // all of it is the same
     std::string differs;        // what; empty: nothing so far
+    bool is_large = false;      // It has more than a few hundred elements.
     bool is_lone_hash = false;  // The other side lacks the key.
     Words fields;               // of a hash: those that were compared last
 
@@ -82,12 +87,14 @@ class ValueComparison {
   Status compare_field_times(const std::vector<Reading*>& hashes);
   Status compare_groups(const std::vector<Reading*>& streams);
   Status compare_pending(Reading& stream, const std::string& group);
+  Status look_for_unknown(const std::vector<Reading*>& readings);
 
   RespClient& a_;
   RespClient& b_;
   std::function<Status()> between_reads_;
   uint64_t received_bytes_ = 0;
   bool a_fields_ = true, b_fields_ = true;  // of hashes expire there
+  bool a_is_newer_ = false, a_blesses_ = false;
 };
 
 }  // namespace holdfast
