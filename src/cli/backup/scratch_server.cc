@@ -49,7 +49,7 @@ Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& pa
   RespClient& client = *connected.value();
   client.wait_up_to(kLongestStepS);
   std::vector<std::string> terms = {"REPLCONF", "rdb-only", "1", "capa", "eof"};
-  if (dialect == RdbDialect::kRedis74) terms.insert(terms.end(), {"capa", "field-expiry"});
+  if (dialect == RdbDialect::kRedis70) terms.insert(terms.end(), {"capa", "no-field-expiry"});
   if (dialect == RdbDialect::kValkey9) terms.insert(terms.end(), {"version", "9.0.0"});
   if (shard != 0) terms.insert(terms.end(), {"shard", std::to_string(shard)});
   status = client.ask(terms).status();

@@ -2,12 +2,16 @@
 //
 // SAVE, BGSAVE and BGREWRITEAOF all mean a checkpoint: the log alone already makes every answered
 // write durable, a checkpoint makes the log shorter. LASTSAVE is when the last one ended.
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <string>
 
 #include "base/log.h"
 #include "base/text/plain_text.h"
+#include "options/redis_settings.h"
 #include "replica/shard.h"
 #include "resp/facts.h"
 #include "resp/help.h"
@@ -59,6 +63,48 @@ void shutdown(CommandContext& c) {
 
 constexpr std::string_view kSaveRunning = "ERR Background save already in progress";
 
+// Redis and Valkey begin a dump by naming their version, and `holdfast export` does not.
+bool is_dump_of_redis(Disk& disk, const std::string& path) {
+  std::array<char, 24> start{};
+  const Result<std::unique_ptr<File>> file = disk.open(path, {.read_only = true});
+  if (!file.ok()) return path.ends_with(".rdb");  // Only Redis's user may be able to read it.
+  if (!file.value()->read_at(0, start).ok()) return false;
+  const std::string_view text(start.data(), start.size());
+  const bool is_before_versions = text.starts_with("REDIS000");
+  return is_before_versions || text.contains("redis-ver") || text.contains("valkey-ver");
+}
+
+// A job that used to back up Redis sends a command, and then copies the file that this setting
+// names. If Redis's last file stayed in data.dir, the job would seem to succeed for ever. Returns
+// false when an error was replied.
+bool move_file_of_redis(CommandContext& c, std::string_view setting) {
+  Disk* disk = c.server.hooks().disk;
+  const Options& options = c.options();
+  if (disk == nullptr) return true;
+  const auto given = options.redis_settings.find(setting);
+  const std::string_view name = given != options.redis_settings.end()
+                                    ? std::string_view(given->second)
+                                    : find_redis_setting(setting)->initial;
+  // Each of several processes has its store in machine-N/node-K.
+  const std::string directory = options.data_dir + (options.machine_processes > 1 ? "/../.." : "");
+  const std::string path = fmt::format("{}/{}", directory, name);
+  if (name.empty() || !disk->exists(path)) return true;
+  if (setting == "dbfilename" && !is_dump_of_redis(*disk, path)) return true;
+  std::string to = path + ".old";
+  while (disk->exists(to)) to += ".old";
+  Status moved = disk->rename(path, to);
+  if (!moved.ok() && !disk->exists(path)) return true;  // Another process has been quicker.
+  if (moved.ok()) moved = disk->sync_directory(directory);
+  if (!moved.ok()) {
+    c.fail(fmt::format("ERR {} is an old file of Redis and cannot be renamed; move it away: {}",
+                       path, moved.message()));
+    return false;
+  }
+  log_warning("renamed an old file of Redis, which is no backup; use `holdfast backup`",
+              {{"from", path}, {"to", to}});
+  return true;
+}
+
 // Who looks for a dump file then is told by CONFIG GET dbfilename, too.
 void start_checkpoints(CommandContext& c) {
   log_info("a checkpoint was asked for; it makes no dump file, a backup is a snapshot of the data",
@@ -68,13 +114,14 @@ void start_checkpoints(CommandContext& c) {
 
 void admin_save(CommandContext& c) {
   if (c.server.shards().checkpoint_runs()) return c.fail(kSaveRunning);
-  wait_for_checkpoint(c);
+  if (move_file_of_redis(c, "dbfilename")) wait_for_checkpoint(c);
 }
 
 void background_save(CommandContext& c) {
   const bool schedule = c.argc() == 2 && c.is(1, "SCHEDULE");
   if (c.argc() > 1 && !schedule) return c.fail();
   if (c.server.shards().checkpoint_runs()) return c.fail(kSaveRunning);
+  if (!move_file_of_redis(c, "dbfilename")) return;
   start_checkpoints(c);
   c.reply.simple("Background saving started");
 }
@@ -83,6 +130,7 @@ void rewrite_log(CommandContext& c) {
   if (c.server.shards().checkpoint_runs()) {
     return c.fail("ERR Background append only file rewriting already in progress");
   }
+  if (!move_file_of_redis(c, "appenddirname") || !move_file_of_redis(c, "appendfilename")) return;
   start_checkpoints(c);
   c.reply.simple("Background append only file rewriting started");
 }

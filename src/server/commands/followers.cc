@@ -88,6 +88,7 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   } else if (c.is(i, "capa")) {  // those that are not known are for another server
     terms->reads_to_mark = terms->reads_to_mark || c.is(i + 1, "eof");
     terms->fields_expire = terms->fields_expire || c.is(i + 1, "field-expiry");
+    terms->drops_expiries = terms->drops_expiries || c.is(i + 1, "no-field-expiry");
     terms->wants_whole = terms->wants_whole || c.is(i + 1, "whole");
     terms->notes = terms->notes || c.is(i + 1, "notes");
     terms->continuous = terms->continuous || c.is(i + 1, "continuous");

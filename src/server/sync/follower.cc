@@ -87,9 +87,13 @@ bool Follower::work(ClientConn& client, int64_t now_ms) {
 
 // --- the copy ---
 
+// A replica gets the expiries of fields as commands behind its copy. A tool that sends SYNC, as
+// redis-cli --rdb does, keeps only the file, so they must be in that.
 RdbDialect Follower::dialect() const {
   if (knows_expiries()) return RdbDialect::kRedis74;
-  return terms.valkey_9 ? RdbDialect::kValkey9 : RdbDialect::kRedis70;
+  if (terms.valkey_9) return RdbDialect::kValkey9;
+  const bool keeps_only_file = (terms.copy_only || terms.silent) && !terms.notes;
+  return keeps_only_file && !terms.drops_expiries ? RdbDialect::kRedis74 : RdbDialect::kRedis70;
 }
 
 // What follows it is the log behind what is committed and applied now; the databases have to be
@@ -197,11 +201,6 @@ bool Follower::copy_some(ClientConn& client) {
   }
   client.flush_soon();
   if (more) return !copy_->waits();
-  if (terms.copy_only && !copy_->expiries().empty()) {
-    log_warning(
-        "a copy has fields of hashes without their expiries, as Redis 7.0 knows them; `holdfast "
-        "export` keeps them");
-  }
   for (const auto& log : logs_) log->set_copy(terms.keys ? copy_ : nullptr);
   copy_ = nullptr;
   state_ = completes ? State::kCompletes : terms.silent ? State::kStreams : State::kWaits;

@@ -38,6 +38,7 @@ struct FollowerTerms {
   bool functions = true;                   // likewise
   bool reads_to_mark = false;              // it needs no length of the copy
   bool fields_expire = false;              // it surely knows hashes whose fields do
+  bool drops_expiries = false;             // it wants a file without the expiries of fields
   bool valkey_9 = false;                   // it reads the files of Valkey 9
   bool wants_whole = false;                // its copy is to end at one moment (State::kCompletes)
   bool silent = false;                     // it never says how far it is

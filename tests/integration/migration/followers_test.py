@@ -272,7 +272,6 @@ def test_a_tool_gets_one_stream():
 def test_copies_for_tools():
     with Server() as server, server.client() as c, tempfile.TemporaryDirectory() as home:
         c("HSET", "h", "a", 1, "b", 2)
-        c("HPEXPIRE", "h", 3600000, "FIELDS", 1, "a")
         c("SET", "k", "v" * 1000000)
         c("FUNCTION", "LOAD", "#!lua name=f\nredis.register_function('f', function() end)")
         check_equal(c.error("REPLCONF", "nosuch", 1), "ERR Unrecognized REPLCONF option: nosuch")
