@@ -86,6 +86,12 @@ std::string format_config(const Config& config) {
     const auto said = config.places.find(&option);
     out += line + "  # " + (said == config.places.end() ? "default" : said->second) + '\n';
   }
+  for (const RedisSetting& setting : redis_settings()) {
+    const std::string value = redis_setting_text(setting, config.options);
+    if (!setting.why.empty() || value == setting.initial) continue;
+    out += fmt::format("{}: {}\n", setting.name, yaml_scalar(value));
+  }
+  if (!config.options.users.empty()) out += "users: !hidden\n";
   for (const std::string& warning : config.warnings) out += "\n# Warning: " + warning + '\n';
   std::map<std::string_view, std::string> by_reason;
   for (const auto& [name, why] : config.notes) {

@@ -266,7 +266,9 @@ Status Node::make_server() {
   ServerHooks hooks = system_.facts;
   hooks.problems = [this] { return own_problems(); };
   hooks.shutdown = [this] { stop(); };
-  hooks.rewrite = [this](const Options& options) { return rewrite_config(options, system_.disk); };
+  hooks.rewrite = [this](const Options& options) {
+    return rewrite_config(options, system_.disk, server_->hooks().store_format());
+  };
   hooks.disk = &system_.disk;
   if (NodeDevices* devices = role_->devices()) {
     hooks.set_aside = &set_aside_;

@@ -156,8 +156,8 @@ const OptionSpec kTable[] = {
      "it at nodes that refuse gateway.password. Empty: none."},
     {file_path(&O::resp_acl_file), "resp.acl_file", "aclfile", "", kAtStart,
      "File that lists the users and their permissions. It is read at startup and by ACL LOAD, and "
-     "written by ACL SAVE. It also defines the default user, so resp.password is then ignored. "
-     "Empty: no file; users created with ACL SETUSER are lost at the next start."},
+     "written by ACL SAVE and CONFIG REWRITE. resp.password holds unless the file gives the user "
+     "default a password. Empty: CONFIG REWRITE saves the users in the configuration file."},
     {yes_no(&O::resp_shared_users), "resp.shared_users", "", "", kAtStart,
      "Whether users that were changed through a gateway win over this process's own. Start one "
      "gateway, or node with a gateway, with no to get back in after a mistake in the users."},

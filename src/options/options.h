@@ -91,7 +91,7 @@ struct Options {
   std::string resp_acl_file;           // empty: none
   bool resp_shared_users = true;
   bool shared_settings = true;  // false only while machine.processes changes (machine_data.h)
-  // Users that a redis.conf names, each as a line of an ACL file without its first word.
+  // Users that the configuration names, each as a line of an ACL file without its first word.
   std::vector<std::string> users;
   uint64_t resp_acl_log_max_len = 128;
   bool resp_acl_all_channels = false;  // new users may use all channels
@@ -190,6 +190,12 @@ struct Options {
   // Names of options from the environment, from a file of their own, or from --password. CONFIG
   // REWRITE leaves them as config_file has them.
   std::vector<std::string_view> external;
+  // What the environment and the command line have said, by the option's name. They will say it
+  // again at the next start, whatever CONFIG REWRITE saves.
+  struct Override {
+    std::string value, place;
+  };
+  std::map<std::string_view, Override> overrides;
 
   // What was set under names of Redis's that have no effect here (redis_settings.h).
   std::map<std::string, std::string, std::less<>> redis_settings;

@@ -7,6 +7,7 @@
 
 #include "base/text/escape.h"
 #include "base/text/parse_number.h"
+#include "node/config/config.h"
 #include "node/memory.h"
 #include "options/option_lists.h"
 
@@ -89,7 +90,7 @@ std::string LocalLayout::configuration(LocalNode node, const std::string& data_d
   constexpr int kBuiltInGatewayOffset = 30;
   const bool coordinator = node.kind == LocalNode::kCoordinator;
   const bool gateway = node.kind == LocalNode::kGateway, stores = node.kind == LocalNode::kStorage;
-  std::string out = "# Written by holdfast cluster, at each start of this node.\n";
+  std::string out(kWrittenAtEachStart);
   const auto add_port = [&](std::string_view section, int number) {
     if (knows(section, "port")) out += fmt::format("{}:\n  port: {}\n", section, number);
   };

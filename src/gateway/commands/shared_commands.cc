@@ -119,11 +119,12 @@ Async<> share(GatewaySession& session, ClientRequest& request) {
   session.replies.as_told(changed);
 }
 
-// What is shared is on disk already.
+// What is shared is on disk already, unless the engine is mem.
 Async<> acl_save(GatewaySession& session, ClientRequest& request) {
   const bool permitted = co_await session.permitted(request);
   if (!permitted) co_return;
-  if (!session.front.access().shared().users.empty()) co_return session.replies.ok();
+  const Access& access = session.front.access();
+  if (access.shared_state_lasts() && !access.shared().users.empty()) co_return session.replies.ok();
   session.forwarder.send_to(kSharedSlot, request);
 }
 
@@ -135,7 +136,8 @@ Async<> config_rewrite(GatewaySession& session, ClientRequest& request) {
         "ERR this gateway has changed settings of its own, and cannot save them: edit its file");
   }
   const SharedState shared = without_notices(session.front.access().shared());
-  if (!shared.users.empty() || !shared.settings.empty()) co_return session.replies.ok();
+  const bool has_some = !shared.users.empty() || !shared.settings.empty();
+  if (has_some && session.front.access().shared_state_lasts()) co_return session.replies.ok();
   session.forwarder.send_to(kSharedSlot, request);
 }
 

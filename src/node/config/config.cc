@@ -53,7 +53,7 @@ void override_with(std::string_view text, ConfigDraft* draft) {
   if (option == nullptr) return draft->error(where + ": " + unknown_key(key));
   const Status status = in_file                 ? draft->set_from_file(*option, value, where)
                         : where == "--password" ? draft->set_external(*option, value, where)
-                                                : draft->set(*option, value, where);
+                                                : draft->set_override(*option, value, where);
   if (!status.ok()) draft->error(where + ": " + status.message());
 }
 
@@ -96,7 +96,6 @@ void warn_of_users(ConfigDraft* draft) {
     const Result<std::string> read = read_config_file(options.resp_acl_file);
     if (!read.ok()) return;  // That is reported when the users are loaded.
     acl_file = read.value();
-    draft->warn_of_variables_in_rules(acl_file, options.resp_acl_file);
   }
   if (const auto warning = password_hidden_by_files(options, acl_file)) draft->warn(*warning);
 }
@@ -109,6 +108,10 @@ void check_together(ConfigDraft* draft) {
     draft->refuse({"durability", "engine.type"},
                   "durability: \"" + own_option("durability")->get(options) +
                       "\" is more than engine.type mem can keep; write durability: none");
+  }
+  if (!options.users.empty() && !options.resp_acl_file.empty()) {
+    draft->refuse({"resp.acl_file"},
+                  "resp.acl_file: the configuration has users too; keep them in one of the files");
   }
   if (options.resp_bind.empty() && options.resp_unix_socket.empty()) {
     draft->refuse({"resp.bind"}, "resp.bind: empty, and so is resp.unix_socket: nowhere to listen");

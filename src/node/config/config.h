@@ -3,7 +3,8 @@
 // A file is YAML, or a redis.conf (config_redis.cc). It is read as a whole: every mistake in it is
 // reported at once, one a line, in the form
 //   conf/x.yaml:12: resp.port: "abc" is not a port; allowed: 0 to 65535
-// In YAML a key is written nested (resp: {port: 1}) or with dots (resp.port: 1), and once.
+// In YAML a key is written nested (resp: {port: 1}) or with dots (resp.port: 1), and once. Besides
+// options, both kinds of file can have users, and those of Redis's settings that have an effect.
 //
 // The environment (HOLDFAST_RESP_PORT=1) wins over the file, and overrides from the command line
 // win over both. An override is "resp.port=1", "resp.password@=FILE", or one of the short forms
@@ -20,6 +21,7 @@
 
 #include "base/io/disk.h"
 #include "base/status.h"
+#include "base/store_format.h"
 #include "options/option_table.h"
 #include "options/options.h"
 
@@ -79,7 +81,12 @@ std::string yaml_value(const OptionSpec& option, const Options& options);
 // CONFIG REWRITE: changes in a file the values that differ from `current` and adds the missing
 // ones; comments, order and everything else stay.
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current);
-// Does that to current.config_file, which is replaced atomically.
-Status rewrite_config(const Options& current, Disk& disk);
+// Does that to current.config_file, which is replaced atomically. It succeeds only if the next
+// start will have `current`. `format` is that of the store, and says which releases must read the
+// file.
+Status rewrite_config(const Options& current, Disk& disk, StoreFormat format = kNewestFormat);
+// A file that begins so would lose whatever was saved in it.
+inline constexpr std::string_view kWrittenAtEachStart =
+    "# Written by holdfast cluster, at each start of this node.\n";
 
 }  // namespace holdfast

@@ -5,9 +5,13 @@
 #include <limits>
 
 #include "base/text/plain_text.h"
+#include "base/text/variables.h"
 #include "node/config/typed.h"
 #include "options/option_kinds.h"
-#include "options/option_lists.h"
+#include "resp/acl/acl.h"
+#include "resp/acl/revoked.h"
+#include "resp/command_table.h"
+#include "server/all_commands.h"
 
 namespace holdfast {
 namespace {
@@ -24,15 +28,10 @@ std::string_view section_of(std::string_view name) {
   return dot == std::string_view::npos ? std::string_view() : name.substr(0, dot);
 }
 
-// Recognizes ${NAME} and $(NAME) anywhere, but $NAME only as the whole value and in capitals,
-// because many a real password has a dollar sign in it.
-bool looks_like_a_variable(std::string_view value) {
-  constexpr std::string_view kName = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
-  const auto encloses = [value](std::string_view open, char close) {
-    return value.find(close, value.find(open)) != value.npos;
-  };
-  return encloses("${", '}') || encloses("$(", ')') ||
-         (value.size() > 1 && value[0] == '$' && value.find_first_not_of(kName, 1) == value.npos);
+// A rule for a line of an ACL file. Passwords become hashes: there may be blanks in them.
+std::string acl_rule(std::string_view rule) {
+  if (!rule.starts_with('>') && !rule.starts_with('<')) return std::string(rule);
+  return (rule[0] == '>' ? "#" : "!") + password_hash(rule.substr(1));
 }
 
 std::string advice_on_variables(const OptionSpec& option) {
@@ -87,7 +86,12 @@ void ConfigDraft::add(int line, std::string text) {
 
 void ConfigDraft::error(const std::string& text) { add(kAfterFile, text); }
 
-Status ConfigDraft::set(const OptionSpec& option, std::string_view value, std::string place) {
+Status ConfigDraft::set(const OptionSpec& option, std::string_view value, std::string place,
+                        bool is_quoted) {
+  if (!is_quoted && option.type != "path" && looks_like_a_variable(value)) {
+    return Status::invalid(advice_on_variables(option) +
+                           "; if this very text is meant, put it in quotes in the configuration");
+  }
   Result<std::string> path = std::string();
   if (option.type == "path") {
     path = typed_path(value);
@@ -108,19 +112,36 @@ void ConfigDraft::warn_of_variables() {
   }
 }
 
-void ConfigDraft::warn_of_variables_in_rules(std::string_view rules, const std::string& place) {
-  const auto is_variable = [](std::string_view rule) {
-    return rule.starts_with('>') && looks_like_a_variable(rule.substr(1));
-  };
-  if (std::ranges::none_of(kinds::split_words(rules), is_variable)) return;
-  warn(place + ": a user's password is taken literally, because variables are not expanded; " +
-       "write the password itself, or # and its SHA-256 hash");
+Status ConfigDraft::set_override(const OptionSpec& option, std::string_view value,
+                                 const std::string& place, bool is_quoted) {
+  const Status status = set(option, value, place, is_quoted);
+  if (status.ok()) config_.options.overrides[option.name] = {option.get(config_.options), place};
+  return status;
 }
 
 Status ConfigDraft::set_external(const OptionSpec& option, std::string_view value,
-                                 std::string place) {
+                                 const std::string& place, bool is_quoted) {
   config_.options.external.push_back(option.name);
-  return set(option, value, std::move(place));
+  return set_override(option, value, place, is_quoted);
+}
+
+Status ConfigDraft::add_user(std::span<const std::string_view> words) {
+  if (words.empty()) return Status::invalid("takes a name and rules, see docs/ACL.md");
+  std::vector<std::string>& users = config_.options.users;
+  std::string line(words[0]);
+  const auto is_same = [&line](std::string_view user) {
+    return user.substr(0, user.find(' ')) == line;
+  };
+  if (std::ranges::any_of(users, is_same)) return Status::invalid(line + " is there twice");
+  if (acl_ == nullptr) acl_ = std::make_shared<Acl>(all_commands());
+  const std::string why = acl_->set_user(words[0], words.subspan(1));
+  if (!why.empty()) return Status::invalid(why);
+  for (const std::string_view rule : words.subspan(1)) {
+    if (has_variable_as_password(rule)) return Status::invalid(std::string(kVariableAsPassword));
+    if (!rule.empty()) line += " " + acl_rule(rule);
+  }
+  users.push_back(std::move(line));
+  return {};
 }
 
 Status ConfigDraft::set_from_file(const OptionSpec& option, std::string_view path,
@@ -146,7 +167,7 @@ Status ConfigDraft::set_from_file(const OptionSpec& option, std::string_view pat
     warn(file.value() + " begins or ends with a space or tab, which counts as part of " +
          std::string(option.name) + "; remove it unless that is intended");
   }
-  return set_external(option, value, place + " (" + shown_key(file.value()) + ")");
+  return set_external(option, value, place + " (" + shown_key(file.value()) + ")", true);
 }
 
 void ConfigDraft::refuse(std::initializer_list<std::string_view> keys, const std::string& text) {

@@ -7,6 +7,8 @@
 
 #include <cstddef>
 #include <initializer_list>
+#include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +17,8 @@
 #include "options/option_table.h"
 
 namespace holdfast {
+
+class Acl;
 
 class ConfigDraft {
  public:
@@ -34,21 +38,27 @@ class ConfigDraft {
   // Further mistakes are only counted.
   bool full() const { return errors_.size() == kMaxConfigErrors; }
 
-  // The refusal says what is wrong and what is allowed, without the name of the option.
-  Status set(const OptionSpec& option, std::string_view value, std::string place);
-  // Like set(), for a value that must never be written into the configuration file.
-  Status set_external(const OptionSpec& option, std::string_view value, std::string place);
+  // The refusal says what is wrong and what is allowed, without the name of the option. A value
+  // such as ${PASSWORD} is refused unless it `is_quoted`.
+  Status set(const OptionSpec& option, std::string_view value, std::string place,
+             bool is_quoted = false);
+  // Like set(), for a value that wins over the configuration file's at every start.
+  Status set_override(const OptionSpec& option, std::string_view value, const std::string& place,
+                      bool is_quoted = false);
+  // Like set_override(), for a value that must never be written into that file.
+  Status set_external(const OptionSpec& option, std::string_view value, const std::string& place,
+                      bool is_quoted = false);
   // Like set_external(), with the content of a file as the value.
   Status set_from_file(const OptionSpec& option, std::string_view path, const std::string& place);
+  // `words` are a user's name and its rules.
+  Status add_user(std::span<const std::string_view> words);
   // Something that was said, and has no effect here.
   void note(std::string name, std::string_view why) {
     config_.notes.insert_or_assign(std::move(name), why);
   }
   void warn(std::string text) { config_.warnings.push_back(std::move(text)); }
-  // Warns of values such as "${PASSWORD}", which are taken literally.
+  // Warns of values such as "${PASSWORD}" in quotes, which are taken literally.
   void warn_of_variables();
-  // Does the same for the passwords among ACL rules.
-  void warn_of_variables_in_rules(std::string_view rules, const std::string& place);
   void is_of_redis() { config_.of_redis = true; }
   bool is_set(std::string_view name) const { return config_.is_set(name); }
   // Whether anybody said anything.
@@ -69,6 +79,7 @@ class ConfigDraft {
   Config config_;
   std::vector<Mistake> errors_;
   size_t count_ = 0;
+  std::shared_ptr<Acl> acl_;  // Rules are checked where they stand, by applying them to this.
 };
 
 // By our name, in any letter case; in files and with --set a thing has one name.
@@ -76,6 +87,8 @@ const OptionSpec* own_option(std::string_view name);
 bool is_section(std::string_view name);
 // What to do about a key that is none of ours.
 std::string unknown_key(std::string_view key);
+// In YAML, the key of the list of users.
+inline constexpr std::string_view kUsersKey = "users";
 // A key in an error: one line, whatever the file says.
 std::string shown_key(std::string_view key);
 std::string_view without_line_ends(std::string_view value);

@@ -13,21 +13,15 @@
 #include <deque>
 #include <filesystem>
 #include <map>
-#include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "base/sha.h"
 #include "base/text/plain_text.h"
 #include "node/config/config_draft.h"
 #include "options/option_kinds.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
-#include "resp/acl/acl.h"
-#include "resp/command_table.h"
 #include "resp/protocol/parser.h"
-#include "server/all_commands.h"
 
 namespace holdfast {
 namespace {
@@ -125,12 +119,6 @@ std::vector<std::string> matching_files(const std::string& pattern) {
   return files;
 }
 
-// A rule for a line of an ACL file. Passwords become hashes: there may be blanks in them.
-std::string acl_rule(std::string_view rule) {
-  if (!rule.starts_with('>') && !rule.starts_with('<')) return std::string(rule);
-  return (rule[0] == '>' ? "#" : "!") + to_hex(sha256(rule.substr(1)));
-}
-
 class RedisReader {
  public:
   explicit RedisReader(ConfigDraft& draft) : draft_(draft) {}
@@ -140,6 +128,7 @@ class RedisReader {
     for (const std::string_view line : lines_of(text)) {
       place_ = name + ":" + std::to_string(++number);
       if (trimmed(line).empty() || trimmed(line)[0] == '#') continue;
+      has_quotes_ = line.find_first_of("\"'") != line.npos;
       Words words;
       std::deque<std::string> storage;
       if (!split_inline(line, &words, &storage)) {
@@ -168,10 +157,6 @@ class RedisReader {
     for (const auto& [option, said] : relative_) {
       const Status status = draft_.set(*option, directory_ + "/" + said.value, said.place);
       if (!status.ok()) draft_.error(said.place + ": " + status.message());
-    }
-    if (!draft_.options().users.empty() && !draft_.options().resp_acl_file.empty()) {
-      draft_.refuse({"resp.acl_file"},
-                    "aclfile: the users are in this file already; keep them in one");
     }
   }
 
@@ -227,7 +212,7 @@ class RedisReader {
     }
     const bool zero = value.find_first_not_of('0') == value.npos;
     if (option.name == "resp.unix_socket_mode" && !own && zero) return;  // none given
-    const Status status = draft_.set(option, value, place_);
+    const Status status = draft_.set(option, value, place_, has_quotes_);
     if (!status.ok()) return error(name + ": " + status.message());
     // Our own names have our own rules: relative paths begin where the process does.
     relative_.erase(&option);
@@ -253,18 +238,8 @@ class RedisReader {
   }
 
   void take_user(const Words& values) {
-    if (values.empty()) return error("user: takes a name and rules, see docs/ACL.md");
-    if (acl_ == nullptr) acl_ = std::make_unique<Users>();
-    const std::string name(values[0]);
-    if (!acl_->names.insert(name).second) return error("user: " + name + " is there twice");
-    const std::string why = acl_->acl.set_user(name, std::span(values).subspan(1));
-    if (!why.empty()) return error("user: " + why);
-    draft_.warn_of_variables_in_rules(joined(values), place_);
-    std::string line = name;
-    for (const std::string_view rule : std::span(values).subspan(1)) {
-      if (!rule.empty()) line += " " + acl_rule(rule);
-    }
-    draft_.options().users.push_back(std::move(line));
+    const Status added = draft_.add_user(values);
+    if (!added.ok()) error("user: " + added.message());
   }
 
   void include(const Words& values) {
@@ -288,14 +263,9 @@ class RedisReader {
     }
   }
 
-  // Rules are checked where they stand, by applying them to nobody.
-  struct Users {
-    Acl acl{all_commands()};
-    std::set<std::string> names;
-  };
-
   ConfigDraft& draft_;
-  std::string place_;  // of the line that is read
+  std::string place_;        // of the line that is read
+  bool has_quotes_ = false;  // that line
   bool replication_said_ = false;
   std::string directory_;  // the last `dir`
   std::map<const OptionSpec*, Said> relative_;
@@ -304,7 +274,6 @@ class RedisReader {
   bool bind_said_ = false;
   bool saves_ = false;
   int files_ = 1;
-  std::unique_ptr<Users> acl_;
 };
 
 }  // namespace

@@ -4,8 +4,11 @@
 // that the editing does not understand (a flow map over several lines, say) gives a text that does
 // not read back as wanted; then nothing is written.
 #include <algorithm>
+#include <iterator>
 #include <optional>
+#include <ranges>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/text/plain_text.h"
@@ -125,7 +128,7 @@ std::string with_directives(std::string_view text, const std::vector<std::string
 }
 
 std::string directive(std::string_view name, std::string_view value, bool several_words) {
-  constexpr std::string_view kSpecial = " \t\"'\\#";
+  constexpr std::string_view kSpecial = " \t\"'\\#$";
   std::string line = std::string(name) + ' ';
   const bool plain = !value.empty() && std::ranges::all_of(value, [&](char c) {
     return c > ' ' && c != 0x7f && kSpecial.find(c) == std::string_view::npos;
@@ -164,29 +167,76 @@ std::string user_directive(std::string_view words) {
   return line;
 }
 
-// What only such a file has: settings without effect here, and users.
-std::string with_settings_and_users(std::string text, const Options& current) {
-  const Result<Config> read = read_config_values(text, "");
-  if (!read.ok()) return text;
-  const Options& said = read.value().options;
+// --- either kind of file ---
+
+// The YAML text with `entry` in the place of the top-level key, or at the end.
+std::string with_entry(const std::string& text, std::string_view key, const Lines& entry) {
+  const std::vector<std::string_view> views = lines_of(text);
+  Lines lines(views.begin(), views.end());
+  const YamlFile file = read_yaml(text);
+  const auto found = std::ranges::find(file.entries, key, &YamlEntry::path);
+  auto at = lines.end();
+  if (found != file.entries.end() && std::cmp_less_equal(found->last_line, lines.size())) {
+    at = lines.erase(lines.begin() + found->line - 1,
+                     lines.begin() + std::max(found->line, found->last_line));
+  }
+  lines.insert(at, entry.begin(), entry.end());
+  return join_lines(lines);
+}
+
+// Only a redis.conf keeps the settings that have no effect.
+std::string with_settings(std::string text, const Options& said, const Options& current) {
+  const bool of_redis = is_redis_conf(text);
   for (const RedisSetting& setting : redis_settings()) {
     const std::string value = redis_setting_text(setting, current);
     if (setting.get != nullptr || value == redis_setting_text(setting, said)) continue;
-    text = with_directives(text, {setting.name, setting.old_name},
-                           {directive(setting.name, value, setting.is_list())});
+    if (of_redis) {
+      text = with_directives(text, {setting.name, setting.old_name},
+                             {directive(setting.name, value, setting.is_list())});
+    } else if (setting.why.empty()) {
+      const std::string line = std::string(setting.name) + ": " + yaml_scalar(value);
+      text = with_entry(text, setting.name, value == setting.initial ? Lines() : Lines{line});
+    }
   }
-  if (said.users == current.users) return text;
-  std::vector<std::string> users;
-  for (const std::string& user : current.users) users.push_back(user_directive(user));
-  return with_directives(text, {"user"}, users);
+  return text;
 }
 
-// What such a setting says has to hold after a restart, and only a redis.conf has a place for it.
-Status check_settings_of_redis(const Options& current) {
+std::string with_users(const std::string& text, bool of_redis, const Lines& users) {
+  Lines lines;
+  if (!of_redis && !users.empty()) lines.push_back(std::string(kUsersKey) + ":");
+  for (const std::string& user : users) {
+    lines.push_back(of_redis ? user_directive(user) : "  - " + yaml_scalar(user));
+  }
+  return of_redis ? with_directives(text, {"user"}, lines) : with_entry(text, kUsersKey, lines);
+}
+
+// Names what differs, of all that has an effect and is not an option; empty if nothing does.
+std::string_view difference_beyond_options(const Options& a, const Options& b) {
+  if (a.users != b.users) return kUsersKey;
   for (const RedisSetting& setting : redis_settings()) {
-    if (!setting.why.empty() || redis_setting_text(setting, current) == setting.initial) continue;
-    return Status::invalid(current.config_file + ": " + std::string(setting.name) +
-                           ": cannot be kept in YAML, only in a redis.conf");
+    const bool differs = redis_setting_text(setting, a) != redis_setting_text(setting, b);
+    if (differs && setting.why.empty()) return setting.name;
+  }
+  return {};
+}
+
+// Names the first thing that `text` does not give as it is in `current`; empty if there is none.
+std::string_view first_unsaid(const std::string& text, const Options& current) {
+  const Result<Config> read = read_config_values(text, current.config_file);
+  if (!read.ok()) return current.users.empty() ? "a setting" : kUsersKey;
+  for (const OptionSpec& option : option_table()) {
+    if (option.get(read.value().options) != option.get(current)) return option.name;
+  }
+  return difference_beyond_options(read.value().options, current);
+}
+
+// The environment and the command line win over the file again at the next start.
+Status check_overrides(const Options& current) {
+  for (const auto& [name, given] : current.overrides) {
+    const OptionSpec& option = *find_option(name);
+    if (!option.runtime || option.get(current) == given.value) continue;
+    return Status::invalid("all else is saved, but the next start takes " + std::string(name) +
+                           " from " + given.place + " again: change it there too");
   }
   return {};
 }
@@ -250,23 +300,19 @@ Result<std::string> rewritten_config(std::string_view old_text, const Options& c
     text = std::move(*changed);
     read = read_config_values(text, current.config_file);
   }
-  if (is_redis_conf(text)) {
-    text = with_settings_and_users(std::move(text), current);
-  } else if (const Status kept = check_settings_of_redis(current); !kept.ok()) {
-    return kept;
-  }
-  read = read_config_values(text, current.config_file);
-  for (const OptionSpec& option : option_table()) {
-    if (!read.ok() || option.get(read.value().options) != option.get(current)) {
-      return Status::invalid(current.config_file + ": " + std::string(option.name) +
-                             ": cannot be rewritten");
-    }
+  if (!read.ok()) return read.status();
+  const Options& said = read.value().options;
+  text = with_settings(std::move(text), said, current);
+  if (said.users != current.users) text = with_users(text, read.value().of_redis, current.users);
+  if (const std::string_view unsaid = first_unsaid(text, current); !unsaid.empty()) {
+    return Status::invalid(current.config_file + ": " + std::string(unsaid) +
+                           ": cannot be rewritten");
   }
   if (text == plain) return std::string(old_text);
   return old_text.find("\r\n") == std::string_view::npos ? text : with_crlf(text);
 }
 
-Status rewrite_config(const Options& current, Disk& disk) {
+Status rewrite_config(const Options& current, Disk& disk, StoreFormat format) {
   const std::string& path = current.config_file;
   if (path.empty()) return Status::invalid("The server is running without a config file");
   const Result<std::string> old_text = disk.read_file(path);
@@ -274,14 +320,32 @@ Status rewrite_config(const Options& current, Disk& disk) {
   const Result<Config> in_file = read_config_values(old_text.value(), path);
   if (!in_file.ok()) return in_file.status();
   Options wanted = current;
-  for (const std::string_view name : current.external) {
+  const bool is_generated = old_text.value().starts_with(kWrittenAtEachStart);
+  std::vector<std::string_view> unsaved = current.external;
+  if (is_generated)
+    std::ranges::copy(current.overrides | std::views::keys, std::back_inserter(unsaved));
+  for (const std::string_view name : unsaved) {
     const OptionSpec* option = find_option(name);
     const Status kept = option->set(wanted, option->get(in_file.value().options));
     if (!kept.ok()) return kept;
   }
+  const bool may_go_back = format < StoreFormat::kOf04 && current.engine_type != EngineType::kMem;
+  if (may_go_back && !in_file.value().of_redis) {
+    const std::string_view key = difference_beyond_options(wanted, {});
+    if (!key.empty() && difference_beyond_options(in_file.value().options, {}).empty()) {
+      return Status::invalid(path + ": " + std::string(key) + ": an older release could not read " +
+                             "that in YAML: run `holdfast upgrade finish` first");
+    }
+  }
   const Result<std::string> text = rewritten_config(old_text.value(), wanted);
-  if (!text.ok() || text.value() == old_text.value()) return text.status();
-  return disk.replace_file(path, text.value());
+  if (!text.ok()) return text.status();
+  if (text.value() == old_text.value()) return check_overrides(current);
+  if (is_generated) {
+    return Status::invalid(path + " is written anew at each start: make the change at a gateway, " +
+                           "which keeps it, or with 'holdfast cluster start --set'");
+  }
+  const Status saved = disk.replace_file(path, text.value());
+  return saved.ok() ? check_overrides(current) : saved;
 }
 
 }  // namespace holdfast

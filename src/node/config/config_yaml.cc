@@ -1,11 +1,14 @@
 // See config.h: a file in YAML.
 #include <map>
+#include <ranges>
 #include <string>
+#include <vector>
 
 #include "base/text/plain_text.h"
 #include "node/config/config_draft.h"
 #include "node/config/yaml.h"
 #include "options/option_table.h"
+#include "options/redis_settings.h"
 
 namespace holdfast {
 namespace {
@@ -50,9 +53,17 @@ std::string bracket_advice(const OptionSpec& option, const YamlEntry& entry) {
   return bracket && is_free_text(option) ? "; " + quote_it(entry.written[0]) : "";
 }
 
+// In "- app on #5e88 +get", the hash of the password would begin a comment.
+bool loses_a_hash(std::string_view line) {
+  line = trimmed(line);
+  const size_t sign = line.find(" #");
+  return line.starts_with('-') && sign != line.npos && line.find_first_of("\"'") > sign &&
+         !begins_like_a_comment(line.substr(sign + 1));
+}
+
 class YamlReader {
  public:
-  explicit YamlReader(ConfigDraft& draft) : draft_(draft) {}
+  YamlReader(ConfigDraft& draft, std::string_view text) : draft_(draft), text_(lines_of(text)) {}
 
   void take(const YamlEntry& entry) {
     if (!passed_over_.empty() && entry.path.starts_with(passed_over_)) return;
@@ -63,6 +74,11 @@ class YamlReader {
     }
     const OptionSpec* option = own_option(entry.path);
     if (option != nullptr) return take_option(entry, *option);
+    if (entry.path == kUsersKey) return take_users(entry);
+    const RedisSetting* setting = find_redis_setting(entry.path);
+    if (setting != nullptr && setting->why.empty() && setting->name == entry.path) {
+      return take_setting(entry, *setting);
+    }
     if (!is_section(entry.path)) {
       if (entry.kind == YamlEntry::Kind::kSection) passed_over_ = entry.path + ".";
       return error(entry, draft_.full() ? "unknown key" : unknown_key(entry.path));
@@ -79,6 +95,27 @@ class YamlReader {
     draft_.error_at(entry.line,
                     shown_key(entry.path) + ": " + text +
                         (told ? "" : "; the line has an invisible character, " + invisible));
+  }
+
+  void take_users(const YamlEntry& entry) {
+    if (entry.kind == YamlEntry::Kind::kSection) passed_over_ = entry.path + ".";
+    const auto lines = text_ | std::views::take(entry.last_line) | std::views::drop(entry.line);
+    if (entry.kind != YamlEntry::Kind::kList || std::ranges::any_of(lines, loses_a_hash)) {
+      return error(entry, "takes a list, with each user in quotes: - \"app on >secret ~* +@read\"");
+    }
+    for (const std::string& user : entry.values) {
+      std::vector<std::string_view> words;
+      for (const auto word : std::views::split(user, ' ')) {
+        if (!word.empty()) words.emplace_back(word.begin(), word.end());
+      }
+      if (const Status added = draft_.add_user(words); !added.ok()) error(entry, added.message());
+    }
+  }
+
+  void take_setting(const YamlEntry& entry, const RedisSetting& setting) {
+    if (entry.kind != YamlEntry::Kind::kScalar) return error(entry, "takes one value");
+    const Status kept = keep_redis_setting(setting, draft_.options(), entry.values[0]);
+    if (!kept.ok()) error(entry, kept.message());
   }
 
   void take_option(const YamlEntry& entry, const OptionSpec& option) {
@@ -109,11 +146,13 @@ class YamlReader {
     if (block && text.ends_with('\n')) text.pop_back();  // of the line, not of the value
     const std::string why = doubt(option, text, entry.written);
     if (!why.empty()) return error(entry, why);
-    const Status status = draft_.set(option, text, draft_.place(entry.line));
+    const bool is_quoted = entry.written.starts_with('"') || entry.written.starts_with('\'');
+    const Status status = draft_.set(option, text, draft_.place(entry.line), is_quoted);
     if (!status.ok()) error(entry, status.message());
   }
 
   ConfigDraft& draft_;
+  const std::vector<std::string_view> text_;
   std::map<std::string, int> lines_;  // of each key
   std::string passed_over_;           // prefix of the entries of a refused section
 };
@@ -123,7 +162,7 @@ class YamlReader {
 void read_yaml_config(std::string_view text, ConfigDraft* draft) {
   const YamlFile file = read_yaml(text);
   for (const YamlProblem& problem : file.problems) draft->error_at(problem.line, problem.text);
-  YamlReader reader(*draft);
+  YamlReader reader(*draft, text);
   for (const YamlEntry& entry : file.entries) reader.take(entry);
 }
 

@@ -33,11 +33,9 @@ Status load_users_into(Acl& acl, const Options& options) {
     for (const std::string& user : options.users) text += "user " + user + "\n";
   }
   const std::string& file = options.users.empty() ? options.resp_acl_file : options.config_file;
+  acl.set_default_password(options.resp_password);
   const std::string errors = acl.load(text, file, [](AclUser&) {});
   if (!errors.empty()) return Status::invalid("resp.acl_file: " + errors);
-  if (options.resp_acl_file.empty() && ("\n" + text).find("\nuser default ") == text.npos) {
-    acl.set_default_password(options.resp_password);
-  }
   return {};
 }
 

@@ -15,8 +15,9 @@ namespace {
 
 constexpr std::string_view kLostChannels = "its user may not listen to a channel any more";
 constexpr std::string_view kNoAclFile =
-    "This Redis instance is not configured to use an ACL file. To keep users, start it with "
-    "resp.acl_file.";
+    "This Redis instance is not configured to use an ACL file. You may want to specify users via "
+    "the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis "
+    "configuration file set) in order to store users in the Redis configuration.";
 
 Counter& counter_of(ServerStats& stats, AclReason reason) {
   switch (reason) {
@@ -297,9 +298,14 @@ Status Access::load_users() {
 Status Access::read_own_users(Acl* into) const {
   into->set_all_channels_by_default(options_.resp_acl_all_channels);
   into->set_default_password(options_.resp_password);
-  if (!loads_users_) return {};
   const std::string& path = options_.resp_acl_file;
-  if (path.empty()) return load_configured_users(into);
+  if (!loads_users_ || (path.empty() && options_.users.empty())) return {};
+  if (path.empty()) {
+    std::string text;
+    for (const std::string& user : options_.users) text += "user " + user + "\n";
+    const std::string errors = into->load(text, options_.config_file, [](AclUser&) {});
+    return errors.empty() ? Status() : Status::invalid(errors);
+  }
   if (disk_ == nullptr) return Status::invalid("resp.acl_file: there are no files here");
   const Result<std::string> text = disk_->read_file(path);
   if (!text.ok()) return {text.status().code(), "resp.acl_file: " + text.status().message()};
@@ -308,17 +314,8 @@ Status Access::read_own_users(Acl* into) const {
   return {};
 }
 
-// Those of a redis.conf. Who is not among them is as without them: "default" has resp.password.
-Status Access::load_configured_users(Acl* into) const {
-  std::string text;
-  for (const std::string& user : options_.users) text += "user " + user + "\n";
-  if (text.empty()) return {};
-  const std::string errors = into->load(text, options_.config_file, [](AclUser&) {});
-  if (!errors.empty()) return Status::invalid(errors);
-  const bool has_default = std::ranges::any_of(
-      options_.users, [](const std::string& user) { return (user + " ").starts_with("default "); });
-  if (!has_default) into->set_default_password(options_.resp_password);
-  return {};
+bool Access::is_kept_as_shared(std::string_view user) const {
+  return options_.resp_shared_users && shared_state_lasts() && shared_.users.contains(user);
 }
 
 // A default user that resp.password alone describes is left out: that may be a secret from
@@ -331,7 +328,7 @@ std::vector<std::string> Access::configured_users() const {
   if (!options_.resp_acl_file.empty()) return users;
   for (const std::string_view line : lines_of(text)) {
     const std::string_view user = line.substr(5);
-    const bool is_shared = shared_.users.contains(user.substr(0, user.find(' ')));
+    const bool is_shared = is_kept_as_shared(user.substr(0, user.find(' ')));
     if (line != lines_of(plain_default)[0] && !is_shared) users.emplace_back(user);
   }
   return users;
@@ -355,6 +352,7 @@ std::string Access::read_acl_file(Acl* into) {
   std::string text;
   if (std::string error = read_file(&text); !error.empty()) return error;
   into->set_all_channels_by_default(options_.resp_acl_all_channels);
+  into->set_default_password(options_.resp_password);
   return into->load(text, options_.resp_acl_file, [](AclUser&) {});
 }
 
@@ -369,9 +367,46 @@ std::string Access::load_acl_file(FrontClient& caller) {
       options_.resp_shared_users ? shared_.users : SharedState::Entries());
 }
 
+// `with_password`: the next start will have resp.password.
+std::string Access::why_not_saved(bool with_password) const {
+  if (with_password && acl_.default_is_open() && !is_kept_as_shared("default")) {
+    return "resp.password would give the user default a password again at the next start: remove "
+           "it first, with CONFIG SET requirepass \"\" and CONFIG REWRITE";
+  }
+  const bool is_written = !options_.resp_acl_file.empty() || !configured_users().empty();
+  return is_written ? acl_.why_not_saved() : std::string();
+}
+
+std::string Access::save_with_options(const std::function<std::string()>& save_options) {
+  const bool with_password = !options_.resp_password.empty();
+  std::string error = why_not_saved(with_password);
+  if (error.empty() && !options_.resp_acl_file.empty()) {
+    Acl next(clients_.commands());
+    error = read_own_users(&next).message();
+    const auto lacks_some = [this](const Acl& some, const Acl& of) {
+      return std::ranges::any_of(of.users(), [&](const auto& each) {
+        const AclUser* same = some.find(each.first);
+        return !is_kept_as_shared(each.first) &&
+               (same == nullptr || same->describe() != each.second->describe());
+      });
+    };
+    if (error.empty() && (lacks_some(next, acl_) || lacks_some(acl_, next))) {
+      error = write_acl_file();
+    }
+  }
+  if (error.empty()) error = save_options();
+  if (error.empty()) starts_with_password_ = with_password;
+  return error;
+}
+
 std::string Access::save_acl_file() {
   if (options_.resp_acl_file.empty() || disk_ == nullptr) return std::string(kNoAclFile);
-  if (std::string why = acl_.why_not_saved(); !why.empty()) return why;
+  const std::string why = why_not_saved(starts_with_password_);
+  return why.empty() ? write_acl_file() : why;
+}
+
+std::string Access::write_acl_file() {
+  HF_ASSERT(disk_ != nullptr);
   const Status saved = disk_->replace_file(options_.resp_acl_file, acl_.file_text());
   if (saved.ok()) return {};
   log_error("ACL SAVE failed", {{"file", options_.resp_acl_file}, {"reason", saved.message()}});

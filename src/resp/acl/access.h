@@ -3,6 +3,7 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,6 +45,11 @@ class Access {
   // For Options::users, to keep them in the configuration file; none if there are no others than
   // without it, or an ACL file has them.
   std::vector<std::string> configured_users() const;
+  // For CONFIG REWRITE. Saves the ACL file if the next start would make other users of it, and
+  // then calls `save_options`. Returns the first error, without "ERR ".
+  std::string save_with_options(const std::function<std::string()>& save_options);
+  // Whether the shared users and settings come back at the next start.
+  bool shared_state_lasts() const { return options_.engine_type != EngineType::kMem; }
   // As a client that has just connected: the default user, who may have to authenticate.
   void reset_user(FrontClient& client);
   // The client may run nothing but what is allowed without authentication.
@@ -82,7 +88,9 @@ class Access {
   void log_out(FrontClient& client, FrontClient* caller);
   void close_clients_of(const AclUser& user, FrontClient* caller);
   void close_logins_of(const AclUser& user, bool default_was_open);
-  Status load_configured_users(Acl* into) const;
+  bool is_kept_as_shared(std::string_view user) const;
+  std::string why_not_saved(bool with_password) const;
+  std::string write_acl_file();
   std::string read_file(std::string* text);
   // Closes the clients that listen to what their user, changed a moment ago, may not any more.
   void close_if_lost_channels(const AclUser& user, const AclUser& before, FrontClient* caller);
@@ -96,6 +104,7 @@ class Access {
   SharedState shared_;
   Logins logins_{clients_, acl_, shared_};
   bool loads_users_ = false;  // A gateway does not, even if its node has users in files.
+  bool starts_with_password_ = !options_.resp_password.empty();  // at the next start
   AclLog acl_log_;
 };
 

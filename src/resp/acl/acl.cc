@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/text/plain_text.h"
+#include "base/text/variables.h"
 
 namespace holdfast {
 namespace {
@@ -40,7 +41,17 @@ bool merge_selectors(std::span<const std::string_view> words, std::vector<std::s
   return !inside;
 }
 
+void give_only_password(AclUser& user, std::string_view password) {
+  const std::string rule = password.empty() ? "nopass" : ">" + std::string(password);
+  (void)user.apply("resetpass", false);
+  (void)user.apply(rule, false);
+}
+
 }  // namespace
+
+bool has_variable_as_password(std::string_view rule) {
+  return rule.starts_with('>') && looks_like_a_variable(rule.substr(1));
+}
 
 Acl::Acl(const CommandTable& table) : commands_(table) {
   default_ = users_.emplace(kDefault, make_default()).first->second.get();
@@ -79,9 +90,8 @@ AclUser* Acl::find(std::string_view name) const {
 }
 
 void Acl::set_default_password(std::string_view password) {
-  const std::string rule = password.empty() ? "nopass" : ">" + std::string(password);
-  (void)default_->apply("resetpass", false);
-  (void)default_->apply(rule, false);
+  default_password_ = password;
+  give_only_password(*default_, password);
 }
 
 AclUser* Acl::authenticate(std::string_view name, std::string_view password) const {
@@ -172,11 +182,16 @@ std::string Acl::load(std::string_view text, std::string_view file, const OnLeav
   }
   loaded_.clear();
   for (const auto& [name, user] : users) loaded_.insert(name);
+  if (!users.contains(kDefault)) users.emplace(kDefault, make_default());
+  if (AclUser& user = *users.find(kDefault)->second;
+      user.enabled() && user.no_password() && !default_password_.empty()) {
+    give_only_password(user, default_password_);
+  }
   for (const auto& [name, rules] : winners) {
+    if (name == kDefault && rules.empty()) continue;
     users.erase(name);
     if (!rules.empty()) users.emplace(name, make_user(name, rules));
   }
-  if (!users.contains(kDefault)) users.emplace(kDefault, make_default());
   replace(std::move(users), on_leave, on_change);
   return {};
 }
@@ -207,6 +222,9 @@ void Acl::parse_line(std::string_view line, const std::string& place, size_t num
   if (!merge_selectors(std::span(words).subspan(2), &rules, &open)) {
     errors->append(place + ": Unmatched parenthesis in selector definition.");
     return;
+  }
+  if (std::ranges::any_of(rules, has_variable_as_password)) {
+    errors->append(place).append(": ").append(kVariableAsPassword).append(". ");
   }
   bool told = false;
   for (const std::string& rule : rules) {

@@ -19,6 +19,11 @@
 
 namespace holdfast {
 
+// In a file, ">${PASSWORD}" was meant to be replaced, and would let in whoever guesses that text.
+bool has_variable_as_password(std::string_view rule);
+inline constexpr std::string_view kVariableAsPassword =
+    "variables are not expanded; write the password itself, or # and its SHA-256 hash";
+
 class Acl {
  public:
   using Users = std::map<std::string, std::unique_ptr<AclUser>, std::less<>>;
@@ -38,7 +43,8 @@ class Acl {
   const Users& users() const { return users_; }
   // New users may use all channels (acl-pubsub-default).
   void set_all_channels_by_default(bool on) { all_channels_by_default_ = on; }
-  // requirepass: the default user's only password; empty: it needs none.
+  // requirepass: the default user's only password; empty: it needs none. It also holds for a
+  // text that is loaded later, if that would leave the user open.
   void set_default_password(std::string_view password);
 
   // The user of that name and password, if enabled; else null.
@@ -80,6 +86,7 @@ class Acl {
 
   const AclCommands commands_;
   bool all_channels_by_default_ = false;
+  std::string default_password_;
   Users users_;
   std::set<std::string, std::less<>> loaded_;
   AclUser* default_;

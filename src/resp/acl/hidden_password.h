@@ -1,5 +1,6 @@
-// The user "default" can be defined in several places, and all others win over resp.password. These
-// functions find a password that is set in vain, so that its operator can be told.
+// The user "default" can be defined in several places, and a password from any other wins over
+// resp.password. These functions find a password that is set in vain, so that its operator can be
+// told.
 #pragma once
 
 #include <optional>

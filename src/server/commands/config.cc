@@ -220,16 +220,22 @@ void rewrite_command(CommandContext& c) {
     return c.fail("ERR The server is running without a config file");
   }
   if (!keeps_shared_users(c) || !keeps_shared_settings(c)) return;
-  const Access& access = c.server.front().access();
+  Access& access = c.server.front().access();
   Options options = c.options();
   options.users = access.configured_users();
   options.cluster_coordinators = coordinators_to_save(c);
-  if (const std::string why = access.acl().why_not_saved();
-      !why.empty() && !options.users.empty()) {
-    return c.fail("ERR " + why);
-  }
-  const Status status = c.server.hooks().rewrite(options);
-  if (!status.ok()) return c.fail("ERR Rewriting config file: " + status.message());
+  // What is shared wins over the environment and the command line.
+  std::erase_if(options.overrides, [&access](const auto& each) {
+    const SharedState& shared = access.shared();
+    return access.shared_state_lasts() &&
+           (each.first == "resp.password" ? shared.users.contains("default")
+                                          : shared.settings.contains(each.first));
+  });
+  const std::string error = access.save_with_options([&] {
+    const Status saved = c.server.hooks().rewrite(options);
+    return saved.ok() ? std::string() : "Rewriting config file: " + saved.message();
+  });
+  if (!error.empty()) return c.fail("ERR " + error);
   c.reply.ok();
 }
 

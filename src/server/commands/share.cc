@@ -138,9 +138,15 @@ bool share_file(CommandContext& c, SharedState* state) {
   std::vector<std::string> known;
   for (const auto& [name, rules] : state->users) known.push_back(name);
   for (const auto& [name, user] : c.server.front().access().acl().users()) known.push_back(name);
-  for (const std::string& name : known) unshare_user(c, state, name);
-  return std::ranges::all_of(file.users(),
-                             [&](const auto& each) { return put_user(c, state, *each.second); });
+  // A file that says nothing of the user "default" must not take away its shared password.
+  const bool keeps_default = !file.was_loaded("default") && state->users.contains("default");
+  const auto stays = [&](std::string_view name) { return keeps_default && name == "default"; };
+  for (const std::string& name : known) {
+    if (!stays(name)) unshare_user(c, state, name);
+  }
+  return std::ranges::all_of(file.users(), [&](const auto& each) {
+    return stays(each.first) || put_user(c, state, *each.second);
+  });
 }
 
 // SHARE ACL REVOKE user hash [hash ...]. The user need not exist, nor have those passwords.

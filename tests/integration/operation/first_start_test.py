@@ -133,7 +133,7 @@ def test_rewrite_keeps_secrets_out():
                 server.client() as c:
             c("AUTH", "hunter2")
             c("CONFIG", "SET", "slowlog-max-len", 5, "requirepass", "hunter4")
-            c("CONFIG", "REWRITE")
+            check("HOLDFAST_RESP_PASSWORD_FILE" in c.error("CONFIG", "REWRITE"), "a new password")
         text = config.read_text()
         check("max_len: 5" in text and "70%" in text and "hunter" not in text, text)
         told = run(BINARY, "check", config, env=os.environ | env)

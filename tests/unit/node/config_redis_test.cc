@@ -127,10 +127,8 @@ TEST_CASE("redis.conf: what a Sentinel is told is kept there, and YAML has no pl
   CHECK(rewritten("port 7\n", not_the_master).find("replica-announced no") != std::string::npos);
   Options options;
   not_the_master(options);
-  CHECK(rewritten_config("resp:\n  port: 7\n", options)
-            .status()
-            .message()
-            .ends_with("replica-announced: cannot be kept in YAML, only in a redis.conf"));
+  CHECK(rewritten_config("resp:\n  port: 6380\n", options).value() ==
+        "resp:\n  port: 6380\nreplica-announced: no\n");
 }
 
 TEST_CASE("redis.conf: promises that nobody would keep are refused, with what to do instead") {
