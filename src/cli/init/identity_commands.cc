@@ -2,6 +2,7 @@
 #include "cli/init/identity_commands.h"
 
 #include "base/io/real_disk.h"
+#include "base/sha.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
 #include "cli/wait.h"
@@ -9,9 +10,25 @@
 #include "node/belonging/label.h"
 #include "node/config/config.h"
 #include "node/machine/machine_layout.h"
+#include "resp/acl/revoked.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 namespace {
+
+// The original's key must not open the clone. All its nodes arrive at the same new one, and the
+// higher revision makes that win over the state in their logs.
+Status renew_shared_key(Disk& disk, const Options& options, const Label& label) {
+  Result<SharedState> read = SharedKeeper::read(disk, options.data_dir);
+  if (!read.ok() || read.value().key.empty()) return read.status();
+  SharedState& state = read.value();
+  const std::string identity = std::to_string(label.identity);
+  state.key = std::string(state.key.starts_with(kLocalKey) ? kLocalKey : "") +
+              to_hex(HmacSha256(state.key).of({"clone ", identity, options.cluster_secret}));
+  ++state.revision;
+  const std::string path = options.data_dir + "/" + std::string(SharedKeeper::kFileName);
+  return SharedKeeper::write_file(disk, path, state.encode());
+}
 
 // The store's lock is held meanwhile, because a running node would go on with its old identity.
 Status relabel_store(const Options& options, const std::string& name) {
@@ -31,6 +48,9 @@ Status relabel_store(const Options& options, const std::string& name) {
                       ? open_rocks_store(options.data_dir, &rocks)
                       : log.status();
   const Label label = old.value().cloned(name);
+  if (status.ok() && label.identity != old.value().identity) {
+    status = renew_shared_key(disk, options, label);
+  }
   if (status.ok()) status = disk.replace_file(path, label.encode());
   rocks.close();
   if (status.ok() && !copy.empty() && disk.exists(copy)) {

@@ -122,7 +122,9 @@ void WholeCopy::next_shard() {
   const Options& options = gateway_.options();
   std::string request;
   if (const std::string& key = gateway_.front().access().shared().key; !key.empty()) {
-    append_command(&request, auth_command(kGatewayName, key));
+    const std::string& secret = options.cluster_secret;
+    const std::string proof = secret.empty() ? key : Access::password_of_gateway(secret);
+    append_command(&request, auth_command(kGatewayName, proof));
   } else if (!options.gateway_user.empty()) {
     append_command(&request, auth_command(options.gateway_user, options.gateway_password));
   } else if (!options.resp_password.empty()) {

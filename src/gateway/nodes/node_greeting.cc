@@ -22,6 +22,7 @@ const std::string& password_at_nodes(const Options& options) {
 
 // The users and passwords to try, in order. The key stands in only for the password of a shared
 // user, which the gateway has checked itself. A node that was cut off may not have the key yet.
+// Nodes that have a secret take the key only on their own machine, and its proof from anywhere.
 std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
   using Login = BackendOptions::Login;
   const Options& own = context_.options;
@@ -30,17 +31,18 @@ std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
   const std::string_view user = of_client ? options_.user : own.gateway_user;
   const std::string_view name = user.empty() ? "default" : user;
   std::vector<Credentials> all;
-  if (const SharedState* shared = context_.shared; shared != nullptr && !shared->key.empty()) {
-    if (options_.login == Login::kItself) {
-      all.emplace_back(kGatewayName, shared->key);
-    } else if (shared->users.contains(name)) {
-      all.emplace_back(name, shared->key);
+  const SharedState* shared = context_.shared;
+  const bool is_itself = options_.login == Login::kItself;
+  if (shared != nullptr && !shared->key.empty() && (is_itself || shared->users.contains(name))) {
+    const std::string_view as = is_itself ? kGatewayName : name;
+    for (const std::string* secret : {&own.cluster_secret, &own.cluster_previous_secret}) {
+      if (!secret->empty()) all.emplace_back(as, Access::password_of_gateway(*secret));
     }
+    all.emplace_back(as, shared->key);
   }
   // Other gateways get the key without a login. The secret is not used for clients, because without
   // the key a gateway has checked them against its own file, whose password may have been revoked.
-  if (options_.login == Login::kItself && context_.deployment.asks_seeds() &&
-      !own.cluster_secret.empty()) {
+  if (is_itself && context_.deployment.asks_seeds() && !own.cluster_secret.empty()) {
     all.emplace_back(kGatewayName, Access::password_of_gateway(own.cluster_secret));
   }
   if (!of_client) {

@@ -172,12 +172,23 @@ bool Access::opens_dashboard(std::string_view password) const {
   return !acl_.default_user().no_password() && user_with("default", password) != nullptr;
 }
 
+// Every copy of data.dir has the key, so it must not open the server to other machines.
+bool Access::takes_key_from(const Conn& conn) const {
+  const bool has_peers =
+      options_.mode != Mode::kStandalone || options_.replication != Replication::kNone;
+  const bool is_local = conn.peer().is_loopback() || conn.peer().host == conn.local().host;
+  return is_local || !shared_.key.starts_with(kLocalKey) ||
+         (has_peers && options_.cluster_secret.empty());
+}
+
 // The key and the secret stand in for passwords. The secret does so only for shared users.
-AclUser* Access::user_of_own_process(std::string_view name, std::string_view password) {
+AclUser* Access::user_of_own_process(const Conn& conn, std::string_view name,
+                                     std::string_view password) {
   const auto proves = [password](const std::string& secret) {
     return !secret.empty() && equal_in_constant_time(password, password_of_gateway(secret));
   };
-  const bool has_key = !shared_.key.empty() && equal_in_constant_time(password, shared_.key);
+  const bool has_key =
+      !shared_.key.empty() && equal_in_constant_time(password, shared_.key) && takes_key_from(conn);
   if (!has_key && !proves(options_.cluster_secret) && !proves(options_.cluster_previous_secret)) {
     return nullptr;
   }
@@ -188,7 +199,8 @@ AclUser* Access::user_of_own_process(std::string_view name, std::string_view pas
 bool Access::authenticate(FrontClient& client, std::string_view user, std::string_view password,
                           std::string_view command) {
   AclUser* const by_password = user_with(user, password);
-  AclUser* const found = by_password != nullptr ? by_password : user_of_own_process(user, password);
+  AclUser* const found =
+      by_password != nullptr ? by_password : user_of_own_process(client.conn(), user, password);
   if (found == nullptr) {
     const int64_t now_ms = clients_.clock().wall_ms();
     ++stats_.acl_denied_auth;

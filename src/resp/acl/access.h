@@ -82,7 +82,8 @@ class Access {
   AclDecision check_restricted(const FrontClient& client, const Command& command,
                                std::span<const std::string_view> args, bool is_next) const;
   AclUser* user_with(std::string_view name, std::string_view password) const;
-  AclUser* user_of_own_process(std::string_view name, std::string_view password);
+  bool takes_key_from(const Conn& conn) const;
+  AclUser* user_of_own_process(const Conn& conn, std::string_view name, std::string_view password);
   void adopt_users(const SharedState& before, bool catching_up);
   void close_revoked(const SharedState& before);
   void log_out(FrontClient& client, FrontClient* caller);

@@ -68,12 +68,17 @@ void note_births(CommandContext& c, const SharedState& before, SharedState* stat
   }
 }
 
+std::string new_shared_key(CommandContext& c) {
+  const bool is_local = c.shard().engine().info().allows(StoreFormat::kOf04);
+  return std::string(is_local ? kLocalKey : "") + c.server.hooks().shared->new_key();
+}
+
 // The clock keeps a revision from being given out again after a shard was lost with its log.
 bool log_change(CommandContext& c, const SharedState& before, SharedState state) {
   if (state == before) return true;
   state.revision = std::max(state.revision + 1, static_cast<uint64_t>(c.now_ms));
   note_births(c, before, &state);
-  if (state.key.empty()) state.key = c.server.hooks().shared->new_key();
+  if (state.key.empty()) state.key = new_shared_key(c);
   const std::string encoded = state.encode();
   if (encoded.size() > SharedState::kMaxBytes) {
     return refuse(c, "ERR shared users and settings would take more than 1 MiB: delete some users");
@@ -177,6 +182,9 @@ void share_revoke(CommandContext& c) {
     return c.fail("ERR user '" + name + "' would be left without a password: add a new one first");
   }
   if (has_lost && !put_user(c, &state, user)) return;
+  // The key is as good as an administrator's password, so it ends with that.
+  const bool is_administrator = name == "default" || name == c.client.user->name();
+  if (is_administrator && state != *before) state.key = new_shared_key(c);
   state.settings.erase(std::string(kRotationOf) + name);
   if (log_change(c, *before, std::move(state))) c.reply.ok();
 }
