@@ -29,6 +29,7 @@
 #include "node/machine/machine.h"
 #include "node/memory.h"
 #include "node/node.h"
+#include "node/own_names.h"
 
 namespace holdfast {
 namespace {
@@ -218,6 +219,7 @@ int run(const RunCommand& command) {
                 {{"directory", options.data_dir}, {"found", left}});
   }
   std::signal(SIGPIPE, SIG_IGN);
+  if (!wait_for_own_names(options)) return static_cast<int>(ExitCode::kOk);
   MachineData data;
   if (const Status prepared = data.prepare(options); !prepared.ok()) {
     return not_started(prepared, options);

@@ -42,9 +42,8 @@ Address link_address(const Options& options) {
   return self == members.end() ? Address{} : Address::tcp(self->host, self->port);
 }
 
-}  // namespace
-
-Status check_ports_differ(const Options& options) {
+// Each with the option that gives its port, which is 0 if that is not fixed or not used.
+std::vector<std::pair<std::string, Address>> all_listeners(const Options& options) {
   std::vector<std::pair<std::string, Address>> all;
   const auto add = [&](const char* name, const std::vector<std::string>& hosts, uint16_t port) {
     for (const std::string& host : hosts) all.emplace_back(name, Address::tcp(host, port));
@@ -63,8 +62,43 @@ Status check_ports_differ(const Options& options) {
     add("gateway.read_port", options.resp_bind, options.gateway_read_port);
     add("sentinel.port", options.resp_bind, options.sentinel_port);
   }
-  add("nbd.port", options.nbd_bind, options.nbd_port);
-  add("http.port", options.http_bind, options.http_port);
+  if (options.nbd_port != 0) add("nbd.port", options.nbd_bind, options.nbd_port);
+  if (options.http_port != 0) add("http.port", options.http_bind, options.http_port);
+  return all;
+}
+
+}  // namespace
+
+std::vector<Address> named_listeners(const Options& options) {
+  std::vector<Address> named;
+  for (const auto& [option, address] : all_listeners(options)) {
+    const std::string_view host = address.host;
+    if (!is_host_name(host.substr(host.starts_with('-') ? 1 : 0))) continue;
+    if (!std::ranges::contains(named, address.host, &Address::host)) named.push_back(address);
+  }
+  return named;
+}
+
+std::vector<std::string> dialled_hosts(const Options& options) {
+  const std::string link = link_address(options).host;
+  if (link.empty()) return {};
+  if (options.mode != Mode::kStorage) return {link};
+  const auto announced_or = [](const std::string& announced, const std::string& otherwise) {
+    const Result<Address> address = Address::parse(announced);
+    return address.ok() ? address.value().host : otherwise;
+  };
+  std::vector<std::string> hosts = {announced_or(options.cluster_announce_links, link)};
+  // Without cluster.announce, a node announces the number of its first address.
+  const std::string first = options.resp_bind.empty() ? "" : options.resp_bind.front();
+  const auto bound = resolve(Address::tcp(first.substr(first.starts_with('-') ? 1 : 0), 0), true);
+  const std::string host = announced_or(options.cluster_announce,
+                                        bound.ok() ? to_address(bound.value().front()).host : "");
+  if (!host.empty() && host != hosts.front()) hosts.push_back(host);
+  return hosts;
+}
+
+Status check_ports_differ(const Options& options) {
+  const auto all = all_listeners(options);
   for (size_t i = 0; i < all.size(); ++i) {
     const auto& [name, address] = all[i];
     for (const auto& [other_name, other] : std::span(all).first(i)) {

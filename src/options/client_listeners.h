@@ -13,6 +13,13 @@ Result<Listening> listen_for_clients(Net& net, const Options& options,
 // asked before anything is made or loaded.
 Status can_listen_for_nodes(Net& net, const Options& options);
 
+// Where this process listens by a host's name, for any of its services. A host that begins with "-"
+// is optional.
+std::vector<Address> named_listeners(const Options& options);
+
+// The hosts by which other nodes and gateways dial this node, as far as its own options say.
+std::vector<std::string> dialled_hosts(const Options& options);
+
 // Refuses options that give one port to two services. The message begins with an option's name.
 Status check_ports_differ(const Options& options);
 

@@ -33,7 +33,9 @@ Result<std::vector<SocketAddress>> look_up(const Address& address, const std::st
   addrinfo* list = nullptr;
   const std::string port = std::to_string(address.port);
   if (const int error = getaddrinfo(host.c_str(), port.c_str(), &hints, &list); error != 0) {
-    return Status::invalid("address " + address.to_string() + ": " + gai_strerror(error));
+    const bool may_pass = error == EAI_AGAIN || error == EAI_SYSTEM || error == EAI_MEMORY;
+    return Status(may_pass ? Code::kUnavailable : Code::kInvalid,
+                  "address " + address.to_string() + ": " + gai_strerror(error));
   }
   std::vector<SocketAddress> found;
   for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {

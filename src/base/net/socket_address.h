@@ -21,7 +21,7 @@ struct SocketAddress {
 
 // All that `address` stands for, best first, at least one. Numeric hosts never block; a name is
 // looked up with getaddrinfo, which may. To listen, an empty host or "*" is every IPv4 interface,
-// "::*" every IPv6 one.
+// "::*" every IPv6 one. kUnavailable: the resolver has given no answer.
 Result<std::vector<SocketAddress>> resolve(const Address& address, bool to_listen);
 
 // The same without a lookup, to connect; empty if the host is a name.

@@ -69,6 +69,26 @@ def name_server():
 
 
 @in_namespaces
+def test_a_start_waits_for_its_names():
+    def wait_for_name(server, name):
+        wait_for(name, lambda: f"name={name} " in server.log() or server.process.poll())
+        check_equal(server.process.poll(), None, server.log())
+
+    with names(""), Server("resp.bind=clients", "cluster.replication=raft", "cluster.node=1",
+                           "cluster.members=1=peers:7401/6380", wait=False) as server:
+        wait_for_name(server, "clients")
+        with name_server(), Server("http.port=9000", "http.bind=typo", wait=False) as other:
+            wait_for_name(other, "typo")
+            other.stop()
+        for name in "clients", "peers":
+            wait_for_name(server, name)
+            with open("/etc/hosts", "a", encoding="utf-8") as hosts:
+                hosts.write(f"127.0.0.1 {name}\n")
+        server.wait_ready()
+        check_equal(ping("127.0.0.1", server.port), b"+PONG\r\n")
+
+
+@in_namespaces
 def test_a_member_that_has_not_joined_is_looked_up_seldom_and_quietly():
     def member(node):
         return Server("cluster.replication=raft", f"cluster.node={node}", "cluster.first_nodes=1",
