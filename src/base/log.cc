@@ -22,6 +22,8 @@
 #include <exception>
 #include <memory>
 #include <mutex>
+#include <span>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/log_hook.h"
@@ -57,6 +59,7 @@ std::shared_ptr<spdlog::logger> make_logger(const std::string& file) {
 struct LogState {
   std::atomic<LogLevel> level = LogLevel::kInfo;
   std::atomic<bool> json = false;
+  std::atomic<bool> hides_keys = false;
   std::atomic<LogHook> hook = nullptr;
   std::string process;  // empty: lines do not name it
   std::function<bool(LogLevel, std::string_view)> is_detail;
@@ -97,8 +100,7 @@ bool is_json_literal(const LogField& field) {
          field.value.find("inf") == std::string::npos;
 }
 
-std::string json_line(LogLevel level, std::string_view message,
-                      std::initializer_list<LogField> fields) {
+std::string json_line(LogLevel level, std::string_view message, std::span<const LogField> fields) {
   std::string out = "{\"time\":\"" + timestamp() + "\",\"level\":\"";
   out += kLevelNames[static_cast<size_t>(level)];
   out += "\",\"message\":";
@@ -129,8 +131,7 @@ bool is_bare(std::string_view value) {
   return true;
 }
 
-std::string text_line(LogLevel level, std::string_view message,
-                      std::initializer_list<LogField> fields) {
+std::string text_line(LogLevel level, std::string_view message, std::span<const LogField> fields) {
   std::string out = state().to_journal ? std::string() : timestamp() + " ";
   out += kLevelNames[static_cast<size_t>(level)];
   out += ' ';
@@ -151,16 +152,42 @@ std::string text_line(LogLevel level, std::string_view message,
   return out;
 }
 
+constexpr std::string_view kHidden = "(hidden)";
+
+// A key can have quotes of its own, so all from the first opening one to the last one goes.
+std::string without_quoted(std::string_view text) {
+  const size_t single = text.find(" '");
+  const size_t first = std::min(text.find('"'), single == text.npos ? single : single + 1);
+  if (first == text.npos) return std::string(text);
+  const size_t last = text.find_last_of("\"'");
+  return fmt::format("{}{}{}", text.substr(0, first), kHidden,
+                     last == first ? std::string_view() : text.substr(last + 1));
+}
+
+std::string formatted_line(LogLevel level, std::string_view message,
+                           std::span<const LogField> fields) {
+  const auto format = state().json ? json_line : text_line;
+  if (!state().hides_keys) return format(level, message, fields);
+  std::vector<LogField> shown(fields.begin(), fields.end());
+  for (LogField& field : shown) {
+    field.value = field.key == "key" ? std::string(kHidden) : without_quoted(field.value);
+  }
+  return format(level, without_quoted(message), shown);
+}
+
 }  // namespace
 
 Status configure_log(const LogOptions& options) {
   if (Status status = open_log(options.file); !status.ok()) return status;
   state().json = options.json;
   set_log_level(options.level);
+  hide_keys_in_log(options.hides_keys);
   return {};
 }
 
 void set_log_level(LogLevel level) { state().level.store(level, std::memory_order_relaxed); }
+
+void hide_keys_in_log(bool hidden) { state().hides_keys = hidden; }
 
 LogLevel log_level() { return state().level.load(std::memory_order_relaxed); }
 
@@ -188,8 +215,7 @@ void log_line(LogLevel level, std::string_view message, std::initializer_list<Lo
   if (const LogHook hook = state().hook) hook(level, message, fields);
   if (state().is_detail && state().is_detail(level, message)) level = LogLevel::kDebug;
   if (level < log_level() || level >= LogLevel::kOff) return;
-  std::string line =
-      state().json ? json_line(level, message, fields) : text_line(level, message, fields);
+  std::string line = formatted_line(level, message, fields);
   if (state().to_journal) line.insert(0, kPriorities[static_cast<size_t>(level)]);
   std::shared_ptr<spdlog::logger> logger;
   {

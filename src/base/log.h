@@ -20,6 +20,7 @@ struct LogOptions {
   LogLevel level = LogLevel::kInfo;
   bool json = false;
   std::string file;  // empty: standard error
+  bool hides_keys = false;
 };
 
 // Value of one field: text or a number, kept as text.
@@ -39,6 +40,9 @@ struct LogField {
 Status configure_log(const LogOptions& options);
 void set_log_level(LogLevel level);
 LogLevel log_level();
+// Leaves the field "key" out of each line, and all that is in quotes. So whoever names a key in a
+// message must do it in one of these ways.
+void hide_keys_in_log(bool hidden);
 // Opens the log file anew (after it was moved away by rotation).
 void reopen_log();
 

@@ -615,6 +615,8 @@ const OptionSpec kTable[] = {
      "", redis_log_level},
     {choice(within(&O::log, &LogOptions::json), kLogFormatWords), "log.format", "", "", kAtStart,
      "Format of log lines: text, or one JSON object per line."},
+    {yes_no(within(&O::log, &LogOptions::hides_keys)), "log.hide_keys", "hide-user-data-from-log",
+     "", kRuntime, "Whether the log leaves out the names of keys, and all else that it quotes."},
     {file_path(within(&O::log, &LogOptions::file)), "log.file", "logfile", "", kAtStart,
      "Log file. SIGHUP reopens it after rotation. Empty: standard error."},
 };

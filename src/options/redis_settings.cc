@@ -1,5 +1,6 @@
 // See redis_settings.h. The defaults and bounds are those of Redis, as CONFIG GET and SET show
-// them, or those of Valkey where only Valkey has the setting.
+// them, or those of Valkey where only Valkey has the setting. Only enable-debug-command differs,
+// because DEBUG cannot harm this server.
 #include "options/redis_settings.h"
 
 #include <fmt/format.h>
@@ -22,9 +23,8 @@ using Setting = RedisSetting;
 constexpr std::string_view kLog = "every write is in the log, by the option durability";
 constexpr std::string_view kBackup = "there are no dumps: everything is on disk already";
 constexpr std::string_view kReplication = "copies are kept by Holdfast's own replication";
-constexpr std::string_view kFollower = {};  // they say how a server that follows another is seen
+constexpr std::string_view kObeyed = {};
 constexpr std::string_view kReadOnly = "a server that follows another never takes writes";
-constexpr std::string_view kStaleData = "a server that follows another answers with what it has";
 constexpr std::string_view kQuorum = "a write is answered when a majority of the copies has it";
 constexpr std::string_view kCluster = "the cluster is set up in section cluster";
 constexpr std::string_view kTls = "OpenSSL does what can be done";
@@ -40,7 +40,6 @@ constexpr std::string_view kFreeing = "what takes long to free is freed bit by b
 constexpr std::string_view kProcess = "how the process runs is up to who starts it";
 constexpr std::string_view kSystemLog = "the log goes to log.file or standard error";
 constexpr std::string_view kEviction = "eviction needs no tuning";
-constexpr std::string_view kAcl = "what a user may do is up to the ACL";
 constexpr std::string_view kCrash = "what a crash leaves behind is up to the system";
 constexpr std::string_view kEnd = "nothing is left to save at the end";
 constexpr std::string_view kLatency = "the latency of commands is always tracked";
@@ -137,14 +136,16 @@ constexpr std::array kSettings = {
 
     // Replication.
     only_initial(at_start(text("replicaof", "", kReplication, "slaveof"))),
-    yes_no("replica-serve-stale-data", true, kStaleData, "slave-serve-stale-data"),
+    yes_no("replica-serve-stale-data", true, kObeyed, "slave-serve-stale-data"),
     yes_no("replica-read-only", true, kReadOnly, "slave-read-only"),
     yes_no("replica-lazy-flush", false, kReplication, "slave-lazy-flush"),
-    yes_no("replica-ignore-maxmemory", true, kReplication, "slave-ignore-maxmemory"),
+    only_initial(yes_no("replica-ignore-maxmemory", true,
+                        "a server that follows another keeps all its keys",
+                        "slave-ignore-maxmemory")),
     yes_no("replica-ignore-disk-write-errors", false, kReplication),
-    yes_no("replica-announced", true, kFollower),
-    text("replica-announce-ip", "", kFollower, "slave-announce-ip"),
-    number("replica-announce-port", "0", 0, 65535, kFollower, "slave-announce-port"),
+    yes_no("replica-announced", true, kObeyed),
+    text("replica-announce-ip", "", kObeyed, "slave-announce-ip"),
+    number("replica-announce-port", "0", 0, 65535, kObeyed, "slave-announce-port"),
     yes_no("repl-diskless-sync", true, kReplication),
     number("repl-diskless-sync-delay", "5", 0, kMaxInt, kReplication),
     number("repl-diskless-sync-max-replicas", "0", 0, kMaxInt, kReplication),
@@ -158,8 +159,8 @@ constexpr std::array kSettings = {
     bytes("replica-full-sync-buffer-limit", "0", 0, kReplication),
     yes_no("dual-channel-replication-enabled", false, kReplication),
     only_initial(yes_no("import-mode", false, "keys expire even while they are being imported")),
-    choice("propagation-error-behavior", "ignore", "ignore, panic, panic-on-replicas",
-           kReplication),
+    only_initial(choice("propagation-error-behavior", "ignore", "ignore, panic, panic-on-replicas",
+                        "a command of the source that fails is logged, and status reports it")),
     only_initial(number("min-replicas-to-write", "0", 0, kMaxInt, kQuorum, "min-slaves-to-write")),
     number("min-replicas-max-lag", "10", 0, kMaxInt, kQuorum, "min-slaves-max-lag"),
 
@@ -177,7 +178,9 @@ constexpr std::array kSettings = {
     choice("cluster-preferred-endpoint-type", "ip", "ip, hostname, unknown-endpoint", kCluster),
     number("cluster-migration-barrier", "1", 0, kMaxInt, kCluster),
     yes_no("cluster-allow-replica-migration", true, kCluster),
-    yes_no("cluster-replica-no-failover", false, kCluster, "cluster-slave-no-failover"),
+    only_initial(yes_no("cluster-replica-no-failover", false,
+                        "any copy may become the primary; cluster.priority says which should",
+                        "cluster-slave-no-failover")),
     number("cluster-replica-validity-factor", "10", 0, kMaxInt, kCluster,
            "cluster-slave-validity-factor"),
     yes_no("cluster-require-full-coverage", true, kCluster),
@@ -214,11 +217,11 @@ constexpr std::array kSettings = {
     only_initial(at_start(text("unixsocketgroup", "", "the socket has the server's own group"))),
 
     // TLS.
-    yes_no("tls-prefer-server-ciphers", false, kTls),
+    yes_no("tls-prefer-server-ciphers", false, "the server's order of ciphers always counts"),
     yes_no("tls-session-caching", true, "clients keep their sessions, in tickets"),
     number("tls-session-cache-size", "20480", 0, kMaxInt,
            "clients keep their sessions, in tickets"),
-    number("tls-session-cache-timeout", "300", 0, kMaxInt, kTls),
+    only_initial(number("tls-session-cache-timeout", "300", 0, kMaxInt, "tickets last that long")),
     only_initial(text("tls-key-file-pass", "", kTlsKeys)),
     text("tls-client-cert-file", "", kTlsRoles),
     text("tls-client-key-file", "", kTlsRoles),
@@ -283,8 +286,8 @@ constexpr std::array kSettings = {
     at_start(text("bgsave-cpulist", "", kProcess, "bgsave_cpulist")),
     at_start(number("io-threads", "1", 1, 256, kThreads)),
     at_start(yes_no("io-threads-do-reads", false, kThreads)),
-    text("bind-source-addr", "", kReplication),
-    at_start(number("socket-mark-id", "0", 0, 4294967295, kProcess)),
+    only_initial(text("bind-source-addr", "", "the system's routes choose the source address")),
+    only_initial(at_start(number("socket-mark-id", "0", 0, 4294967295, "sockets are not marked"))),
     text("locale-collate", "", "SORT ALPHA compares bytes"),
     at_start(yes_no("syslog-enabled", false, kSystemLog)),
     at_start(text("syslog-ident", "redis", kSystemLog)),
@@ -294,15 +297,14 @@ constexpr std::array kSettings = {
     at_start(yes_no("always-show-logo", false, kSystemLog)),
     choice("log-format", "legacy", "legacy, logfmt, json", kLogFormat),
     choice("log-timestamp-format", "legacy", "legacy, iso8601, milliseconds", kLogFormat),
-    yes_no("hide-user-data-from-log", false, "the log names keys that are damaged or not copied"),
     yes_no("crash-log-enabled", true, kCrash),
     yes_no("crash-memcheck-enabled", true, kCrash),
     text("ignore-warnings", "", kCrash),
     choices("shutdown-on-sigint", "default", kShutdownWords, kEnd),
     choices("shutdown-on-sigterm", "default", kShutdownWords, kEnd),
     number("shutdown-timeout", "10", 0, kMaxInt, kEnd),
-    at_start(choice("enable-protected-configs", "no", "no, yes, local", kAcl)),
-    at_start(choice("enable-debug-command", "no", "no, yes, local", kAcl)),
+    at_start(choice("enable-protected-configs", "no", "no, yes, local", "they never change")),
+    at_start(choice("enable-debug-command", "yes", "no, yes, local", kObeyed)),
     at_start(choice("enable-module-command", "no", "no, yes, local", "there are no modules")),
 };
 

@@ -1,7 +1,7 @@
 // What Redis can be configured with and Holdfast has no option for. Tools and setup scripts set and
 // ask for these: each is checked as Redis checks it, kept, and told by CONFIG GET. Few change what
-// the server does; for the others `why` says what makes them needless. A value that asks for a
-// promise which is not kept here is refused.
+// the server does; for the others `why` says what makes them needless. A value that guards
+// something is never ignored: it is obeyed or refused.
 //
 // With Redis's names in the option table (option_table.h) these are all the names that CONFIG GET *
 // lists in Redis 8.8 and Valkey 9.1.

@@ -53,6 +53,7 @@ ClientName Front::client_name(uint64_t id) const {
 
 void Front::apply_setting(std::string_view name) {
   if (name == "tracking.table_max_keys") tracking_.trim();
+  if (name == "log.hide_keys") hide_keys_in_log(options_.log.hides_keys);
   if (name == "resp.password") access_.acl().set_default_password(options_.resp_password);
   if (name == "resp.acl_log_max_len") access_.acl_log().trim(options_.resp_acl_log_max_len);
   if (name == "resp.acl_pubsub_default") {

@@ -76,11 +76,14 @@ Result<TlsFiles> TlsFiles::read(Disk& disk, const TlsOptions& options) {
 TlsContext::TlsContext(TlsFiles files)
     : context_(SSL_CTX_new(TLS_method())), files_(std::move(files)) {
   HF_ASSERT(context_ != nullptr);
-  SSL_CTX_set_options(
-      context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_IGNORE_UNEXPECTED_EOF);
+  SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
+                                    SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_CIPHER_SERVER_PREFERENCE |
+                                    SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   // Who comes back shows a ticket: nothing is to be remembered here.
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
+  constexpr long kTicketS = 300;  // as tls-session-cache-timeout says
+  SSL_CTX_set_timeout(context_, kTicketS);
 }
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsOptions& options,

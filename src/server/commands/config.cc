@@ -93,6 +93,11 @@ void tell_without_effect(const RedisSetting& setting) {
            {{"setting", setting.name}, {"reason", setting.why}});
 }
 
+bool asks_for_persistence(const RedisSetting& setting, std::string_view value) {
+  return setting.name == "appendonly" ? equals_ignoring_case(value, "yes")
+                                      : setting.name == "save" && !value.empty();
+}
+
 using Changes = std::vector<ConfigChange>;
 
 // The first change of an option of that kind; null: there is none.
@@ -160,6 +165,9 @@ bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
     if (setting == nullptr) continue;
     const Status kept = keep_redis_setting(*setting, *changed, value);
     if (!kept.ok()) return refuse(c, setting_refusal(name, kept.message()));
+    if (changed->engine_type == EngineType::kMem && asks_for_persistence(*setting, value)) {
+      return refuse(c, setting_refusal(name, "engine.type mem keeps nothing on disk"));
+    }
   }
   return true;
 }

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "options/option_kinds.h"
+#include "options/redis_settings.h"
 #include "replica/shard.h"
 #include "resp/command_table.h"
 #include "resp/help.h"
@@ -246,6 +247,13 @@ constexpr CommandSpec kDebugSubcommands[] = {
 };
 
 void debug_command(CommandContext& c) {
+  const std::string enabled = redis_setting_text("enable-debug-command", c.options());
+  if (enabled == "no" || (enabled == "local" && !c.client.conn().peer().is_loopback())) {
+    return c.fail(
+        "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", "
+        "you can run it from a local connection, otherwise you need to set this option in the "
+        "configuration file, and then restart the server.");
+  }
   for (const CommandSpec& row : kDebugSubcommands) {
     if (c.is(1, row.name) && Command(row, nullptr).arity_ok(c.argc())) return row.handler.run(c);
   }

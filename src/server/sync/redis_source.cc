@@ -557,6 +557,12 @@ std::string RedisSource::refusal(const SourceStream* from, const Command& comman
       copies() && !incoming_.whole() && (client() == nullptr || stream_->state == State::kGreets);
   if (stuck && command.full_name == "flushall") return {};
   if ((flags & kWrite) != 0) return std::string(errors::kFollows);
+  const bool shows_data = (flags & (kReadonly | kNoMandatoryKeys)) != 0 ||
+                          (!command.has(kLoading) && !command.has(kStale));
+  if (shows_data && !connected() &&
+      redis_setting_text("replica-serve-stale-data", host_.options) == "no") {
+    return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.";
+  }
   if (copies() && !command.has(kLoading) && !command.has(kStale)) {
     return std::string(errors::kLoading);
   }

@@ -208,6 +208,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"http.hosts", "a.example b.example"},
       {"log.level", "off"},
       {"log.format", "json"},
+      {"log.hide_keys", "yes"},
       {"log.file", "log"},
   };
   REQUIRE(std::size(values) == option_table().size());
@@ -234,8 +235,10 @@ TEST_CASE("options: every row explains itself, and no name is given twice") {
     CHECK(names.insert(each.name).second);
     if (!each.old_name.empty()) CHECK(names.insert(each.old_name).second);
     CHECK(find_redis_setting(each.name) == &each);
-    const bool told_to_others = each.name.starts_with("replica-announce");
-    CHECK(each.why.empty() == told_to_others);
+    const bool is_obeyed = each.name.starts_with("replica-announce") ||
+                           each.name == "replica-serve-stale-data" ||
+                           each.name == "enable-debug-command";
+    CHECK(each.why.empty() == is_obeyed);
     Options options;
     CHECK(keep_redis_setting(each, options, each.initial).ok());
     if (each.get == nullptr) CHECK(redis_setting_text(each, options) == each.initial);
