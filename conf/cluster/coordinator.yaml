@@ -36,7 +36,6 @@ cluster:
 #   ca_file: /etc/holdfast/ca.crt
 #   clients: no      # clients need no certificate of their own
 #   links: yes
-#   check_names: yes # a certificate must name the host that was dialled
 # http:
 #   bind: [10.0.0.1]
 #   port: 9380

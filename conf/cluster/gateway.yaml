@@ -31,7 +31,6 @@ gateway:
 #   ca_file: /etc/holdfast/ca.crt
 #   clients: no
 #   links: yes
-#   check_names: yes
 
 reactor:
   poll_us: 0  # it shares its processors with the nodes; with one of its own, use 50

@@ -32,5 +32,4 @@ cluster:
 #   ca_file: /etc/holdfast/ca.crt
 #   clients: no      # clients need no certificate of their own
 #   links: yes
-#   check_names: yes # a certificate must name the host that was dialled
 #   replication: no  # MIGRATE reaches a Redis without TLS

@@ -74,17 +74,16 @@ void add_access(CLI::App& app, ServerChoice& out) {
   const std::string prefix = out.source ? "--source-" : "--";
   const std::string there = out.source ? " to the other server" : "";
   const char* authority = out.source ? nullptr : std::getenv("HOLDFAST_CACERT");
-  if (authority != nullptr && *authority != '\0') {
-    out.ca_file = authority;
-    out.check_names = true;
-  }
+  if (authority != nullptr && *authority != '\0') out.ca_file = authority;
   app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
   app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
   app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
       ->type_name("FILE")
       ->transform(is_path());
-  app.add_flag(prefix + "check-names", out.check_names,
-               "Use TLS, and require the host's name in its certificate");
+  app.add_flag(prefix + "check-names", out.tls)->group("");  // the default, since 0.4.0
+  app.add_flag_callback(
+      prefix + "no-check-names", [&out] { out.check_names = false; },
+      "Accept a certificate that does not name the host");
   app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
       ->type_name("FILE")
       ->transform(is_path());

@@ -9,9 +9,12 @@
 #include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
+#include "node/config/yaml.h"
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
+#include "options/client_listeners.h"
 #include "options/option_table.h"
+#include "options/redis_settings.h"
 #include "resp/acl/acl.h"
 #include "resp/acl/hidden_password.h"
 #include "resp/command_table.h"
@@ -30,14 +33,23 @@ Status check_users(const Options& options) {
   return errors.empty() ? Status() : Status::invalid(errors);
 }
 
-Status check_certificates(const TlsOptions& options) {
+Status check_certificates(const Options& node) {
+  const TlsOptions& options = node.tls;
   if (options.cert_file.empty()) return {};
   RealDisk disk;
   Result<TlsFiles> files = TlsFiles::read(disk, options);
   if (!files.ok()) return files.status();
   const auto context = TlsContext::make(options, std::move(files.value()));
   if (!context.ok() || options.links == Demand::kNo) return context.status();
-  return check_for_links(*context.value(), options);
+  if (Status signer = check_for_links(*context.value(), options); !signer.ok()) return signer;
+  for (const std::string& host : dialled_hosts(node)) {
+    if (!options.check_names || certificate_names(*context.value(), host)) continue;
+    return Status::invalid(fmt::format(
+        "tls.cert_file: {} would be refused by other nodes, because it does not name {}; add that "
+        "to its subjectAltName, or set tls.check_names: no on all nodes and gateways",
+        options.cert_file, host));
+  }
+  return {};
 }
 
 // Puts the shared settings of data.dir into `config`, as the server would. Returns comments that
@@ -113,7 +125,7 @@ ExitCode run_check(const RunCommand& command) {
   if (!fits.ok()) return fail(ExitCode::kConfig, fits.message());
   const Status users = check_users(config.value().options);
   if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());
-  const Status certificates = check_certificates(config.value().options.tls);
+  const Status certificates = check_certificates(config.value().options);
   if (!certificates.ok()) return fail(ExitCode::kConfig, certificates.message());
   if (const Options& options = config.value().options; options.machine_processes > 1) {
     ReservedPorts ports;

@@ -123,7 +123,7 @@ void describe_client(CLI::App& app, ClientCommand& out) {
     out.server.port = url.address.port;
     out.server.user = url.user;
     out.server.password = url.password;
-    out.server.check_names = url.tls;
+    out.server.tls = out.server.tls || url.tls;
     out.db = static_cast<uint32_t>(std::max(url.db, 0));
   };
   cli->add_option_function<std::string>("-u,--uri", take_url,

@@ -70,6 +70,7 @@ Result<Credentials> credentials_for(const Options& options) {
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.value()->get()),
                               X509_V_FLAG_PARTIAL_CHAIN);
   credentials.tls = context.value();
+  credentials.check_names = false;
   return credentials;
 }
 

@@ -104,7 +104,6 @@ NoticeKeeper::NoticeKeeper(const ServerChoice& server, std::string_view kind,
   Result<Credentials> credentials = server.credentials();
   if (!credentials.ok()) return;
   credentials_ = std::move(credentials.value());
-  credentials_.warns_of_names = false;
   finder_.emplace(server, credentials_);
 }
 

@@ -107,6 +107,8 @@ Status Sentinels::listen(RespClient& redis, size_t expected) {
   // Any client can announce an address, so the password of the Redis is never sent there.
   Credentials credentials;
   credentials.tls = redis.credentials().tls;
+  credentials.check_names = redis.credentials().check_names;
+  credentials.given_host = redis.credentials().given_host;
   if (const char* password = std::getenv("SENTINEL_PASSWORD")) credentials.password = password;
   const std::string late = fmt::format("not all {} of them have announced themselves", expected);
   return repeat_for(kSentinelHelloS, late, [&]() -> Result<bool> {

@@ -97,7 +97,7 @@ def test_the_founding_job_follows_few_values():
 def test_the_options_of_init_reach_every_pod_that_needs_them():
     def pods_with(*more):
         objects, _ = render("db", "mode=cluster", "tlsSecret=tls", "backup.to=s3://b/live",
-                            "settings.tls.check_names=true", "settings.gateway.standalone=true",
+                            "settings.tls.check_names=false", "settings.gateway.standalone=true",
                             "settings.http.console=remote", "settings.http.hosts={db.example}",
                             *more)
         return {o["metadata"]["name"]: o["spec"]["template"]["spec"]["containers"][0]
@@ -108,10 +108,10 @@ def test_the_options_of_init_reach_every_pod_that_needs_them():
         arguments = str(unasked["db-holdfast-coordinator"]["args"])
         check("http.console" not in arguments and "http.hosts" not in arguments, arguments)
     pods = pods_with("coordinators.console=true")
-    common = {"--set=tls.check_names=yes", "--set=http.console=remote",
+    common = {"--set=tls.check_names=no", "--set=http.console=remote",
               "--set=http.hosts=db.example"}
     for name, wanted in (("", common | {"--set=gateway.standalone=yes"}), ("-coordinator", common),
-                         ("-backup", {"--check-names"})):
+                         ("-backup", {"--no-check-names"})):
         check_equal(wanted - set(pods[f"db-holdfast{name}"]["args"]), set(), name)
     check("previous-link-secret" in str(pods["db-holdfast-coordinator"]["env"]), "no second secret")
 
@@ -429,7 +429,7 @@ def test_a_plain_group():
 
 def add_tls_secret(kube):
     """Returns the context for a client."""
-    authority = Authority(kube.directory).sign("tls")
+    authority = Authority(kube.directory).sign("tls", host="*.holdfast-pods.shop.svc.cluster.local")
     kube.secrets["tls"] = {name: (kube.directory / name).read_text()
                            for name in ("tls.crt", "tls.key", "ca.crt")}
     return authority.context(name=None)

@@ -41,6 +41,7 @@ class Authority {
     EVP_PKEY* const key = EVP_EC_gen("P-256");
     X509* const made = make(name, key, begins_s, ends_s);
     X509_set_issuer_name(made, X509_get_subject_name(certificate_));
+    add_extension(made, NID_subject_alt_name, "IP:127.0.0.1,IP:10.0.0.2");
     if (use != nullptr) add_extension(made, NID_ext_key_usage, use);
     finish(made);
     BIO* const out = BIO_new(BIO_s_mem());

@@ -33,7 +33,8 @@ imagePullSecrets: []
 existingSecret: ""
 
 # A secret with tls.crt, tls.key and ca.crt, as cert-manager makes it. The certificate must be valid
-# for both server and client authentication. With it, clients and pods must use TLS.
+# for both server and client authentication, and name *.NAME-pods.NAMESPACE.svc.cluster.local. With
+# it, clients and pods must use TLS.
 tlsSecret: ""
 
 # Any option of `holdfast reference` except those that the chart depends on, for example:
@@ -44,7 +45,7 @@ tlsSecret: ""
 # upgrade must not change what running clients see.
 #   gateway.standalone: true  # a cluster appears as one plain server
 # With tlsSecret:
-#   tls.check_names: true     # the certificate must name *.NAME-pods.NAMESPACE.svc.cluster.local
+#   tls.check_names: false    # the certificate need not name the pods
 #   tls.replication: false    # REPLICAOF and MIGRATE reach a Redis without TLS
 #   http.console: remote      # the console works through an ingress ...
 #   http.hosts: [db.example]  # ... that has this name; a cluster also needs coordinators.console

@@ -62,6 +62,11 @@ Status read_text(Disk& disk, std::string_view option, const std::string& path, s
   return {};
 }
 
+// Certificates have neither the final dot of a name nor the interface of an IPv6 address.
+std::string as_in_certificates(const std::string& host) {
+  return host.substr(0, host.ends_with('.') ? host.size() - 1 : host.find('%'));
+}
+
 }  // namespace
 
 Result<TlsFiles> TlsFiles::read(Disk& disk, const TlsOptions& options) {
@@ -194,12 +199,20 @@ Status check_tls(const TlsOptions& options) {
       "(CA) that signed them, or write tls.clients: no");
 }
 
+bool certificate_names(const TlsContext& context, const std::string& host) {
+  X509* const own = SSL_CTX_get0_certificate(context.get());
+  HF_ASSERT(own != nullptr);
+  const std::string bare = as_in_certificates(host);
+  const int by_address = X509_check_ip_asc(own, bare.c_str(), 0);  // negative if it is a name
+  return by_address == 1 ||
+         (by_address < 0 && X509_check_host(own, bare.data(), bare.size(), 0, nullptr) == 1);
+}
+
 void set_dialled_host(SSL* ssl, const std::string& host, bool check) {
   const bool is_name = host.find_first_not_of("0123456789.") != std::string::npos && !is_ipv6(host);
   if (is_name) SSL_set_tlsext_host_name(ssl, host.c_str());
   if (!check) return;
-  // Certificates have neither the final dot of a name nor the interface of an IPv6 address.
-  const std::string bare = host.substr(0, host.ends_with('.') ? host.size() - 1 : host.find('%'));
+  const std::string bare = as_in_certificates(host);
   X509_VERIFY_PARAM* const wanted = SSL_get0_param(ssl);
   if (X509_VERIFY_PARAM_set1_ip_asc(wanted, bare.c_str()) == 1) return;
   // An empty name would switch the check off.

@@ -56,6 +56,9 @@ Status check_tls(const TlsOptions& options);
 // why they would not.
 Status check_for_links(const TlsContext& context, const TlsOptions& options);
 
+// Whether the certificate passes with those who dial `host` and check names.
+bool certificate_names(const TlsContext& context, const std::string& host);
+
 // Tells a connection which host it dials, by name or address. With `check`, the handshake fails
 // unless the other side's certificate names that host.
 void set_dialled_host(SSL* ssl, const std::string& host, bool check);

@@ -20,7 +20,7 @@ struct TlsOptions {
   Demand clients = Demand::kYes;      // that they show a certificate
   Demand links = Demand::kNo;         // that nodes speak TLS with each other
   std::optional<Demand> replication;  // that servers which are not nodes do; empty: as `links`
-  bool check_names = false;           // the certificate of a dialled server must name its host
+  bool check_names = true;            // the certificate of a dialled server must name its host
   TlsProtocols protocols = TlsProtocols::kBoth;
   std::string ciphers;       // of TLS 1.2; empty: OpenSSL's
   std::string ciphersuites;  // of TLS 1.3; empty: OpenSSL's

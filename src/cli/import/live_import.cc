@@ -498,7 +498,7 @@ ExitCode run_live_import(const std::string& source_url, int db, const ServerChoi
     return fail(ExitCode::kUsage, "the URL and --db name different databases; leave out one");
   }
   ServerChoice source = options.source;
-  source.check_names = source.check_names || url.tls;
+  source.tls = source.tls || url.tls;
   source.host = url.address.host;
   source.password = url.password;
   if (!url.user.empty()) source.user = url.user;

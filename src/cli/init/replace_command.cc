@@ -318,10 +318,7 @@ Status Replacement::run(const std::string& old_host, const std::string& new_host
 ServerChoice access_by(const SetupFolder& setup, ServerChoice access) {
   const char* password = std::getenv("HOLDFAST_PASSWORD");
   if (password == nullptr || *password == '\0') access.password = setup.all.password;
-  if (setup.all.tls && access.ca_file.empty()) {
-    access.ca_file = setup.path / "ca.crt";
-    access.check_names = true;
-  }
+  if (setup.all.tls && access.ca_file.empty()) access.ca_file = setup.path / "ca.crt";
   return access;
 }
 

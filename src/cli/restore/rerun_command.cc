@@ -29,7 +29,7 @@ std::string rerun_command(const RestoreCommand& command, int64_t moment_ms, bool
   option("--user", server.user);
   flag(server.tls, "--tls");
   option("--cacert", server.ca_file);
-  flag(server.check_names, "--check-names");
+  flag(!server.check_names, "--no-check-names");
   option("--cert", server.cert_file);
   option("--key", server.key_file);
   if (command.entry != 0) option("--entry", std::to_string(command.entry));

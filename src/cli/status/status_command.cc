@@ -220,7 +220,7 @@ StatusVerdict verdict_on_silence(const ThisMachine& machine) {
 // Returns the flags by which another tool logs in as this one has.
 std::string login_flags(const ServerChoice& server) {
   std::string flags = server.tls ? " --tls" : "";
-  if (server.check_names) flags += " --check-names";
+  if (!server.check_names) flags += " --no-check-names";
   for (const auto& [flag, value] : {std::pair{"user", server.user},
                                     {"cacert", server.ca_file},
                                     {"cert", server.cert_file},

@@ -62,7 +62,6 @@ void complete_from_this_machine(bool has_host, ServerChoice* server) {
   }
   if (!machine.node.resp_plain && server->ca_file.empty()) {
     server->ca_file = machine.node.tls.ca_file;
-    server->check_names = true;
   }
   const char* given = std::getenv("HOLDFAST_PASSWORD");
   if (!server->user.empty() || !server->password.empty() || given != nullptr) return;

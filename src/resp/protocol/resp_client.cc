@@ -13,7 +13,6 @@
 #include <openssl/x509v3.h>
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -53,8 +52,7 @@ bool is_wrong_name(long verdict) {
   return verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH;
 }
 
-// Accepts a wrong name if the credentials allow it. Unless the certificate has the given host, the
-// verdict stays with the connection, so that the name can be reported afterwards.
+// Accepts another name than that of the dialled host, if the credentials allow it.
 int verify_name(int accepted, X509_STORE_CTX* chain) {
   if (accepted != 0 || !is_wrong_name(X509_STORE_CTX_get_error(chain))) return accepted;
   const auto* ssl = static_cast<const SSL*>(
@@ -63,22 +61,12 @@ int verify_name(int accepted, X509_STORE_CTX* chain) {
       static_cast<const RespClient*>(SSL_get_app_data(ssl))->credentials();
   std::string_view name = credentials.given_host;
   if (name.ends_with('.')) name.remove_suffix(1);
-  if (name.empty() ||
-      X509_check_host(X509_STORE_CTX_get0_cert(chain), name.data(), name.size(), 0, nullptr) != 1) {
-    return credentials.check_names ? 0 : 1;
-  }
+  const bool has_given_host =
+      !name.empty() &&
+      X509_check_host(X509_STORE_CTX_get0_cert(chain), name.data(), name.size(), 0, nullptr) == 1;
+  if (credentials.check_names && !has_given_host) return 0;
   X509_STORE_CTX_set_error(chain, X509_V_OK);
   return 1;
-}
-
-// A tool may make many connections, and one warning is enough.
-void warn_of_name(const std::string& host, const std::string& options) {
-  static std::atomic<bool> warned = false;
-  if (warned.exchange(true)) return;
-  std::fprintf(stderr,
-               "holdfast: warning: the certificate of %s does not name that host, so another "
-               "server could pose as it; %scheck-names refuses such a certificate\n",
-               host.c_str(), options.c_str());
 }
 
 Status socket_failure(const std::string& what, int error) {
@@ -170,10 +158,9 @@ Result<Credentials> ServerChoice::credentials() const {
   options.ca_file = ca_file;
   options.cert_file = cert_file;
   options.key_file = key_file;
-  if (!tls && !check_names && options == TlsOptions()) return credentials;
+  if (!tls && options == TlsOptions()) return credentials;
   credentials.check_names = check_names;
-  credentials.warns_of_names = true;
-  if (source) credentials.given_host = host;
+  credentials.given_host = host;
   if (cert_file.empty() && !key_file.empty()) {
     return Status::invalid(prefix + "key: needs " + prefix + "cert, too");
   }
@@ -299,16 +286,14 @@ Status RespClient::begin_tls(const std::string& host) {
     if (errno != EAGAIN) break;
     if (const Status waits = note_silence(); !waits.ok()) return waits;
   }
+  if (connected) return {};
   const bool has_wrong_name = is_wrong_name(SSL_get_verify_result(ssl_.get()));
-  if (connected) {
-    if (has_wrong_name && credentials_.warns_of_names) warn_of_name(host, credentials_.options);
-    return {};
-  }
   const Status why = tls_status(ssl_.get());
   ssl_.reset();
   std::string advice;
-  if (has_wrong_name && credentials_.check_names) {
-    advice = "; connect by a name or address that the certificate lists";
+  if (has_wrong_name) {
+    advice = "; connect by a name or address that the certificate lists, or give " +
+             credentials_.options + "no-check-names";
   } else if (credentials_.tls->files().ca.empty()) {
     advice = "; name its certificate authority with " + credentials_.options + "cacert";
   }

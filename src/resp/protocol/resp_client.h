@@ -41,9 +41,8 @@ struct Credentials {
   std::string password;                   // empty, and no user: none is sent
   std::shared_ptr<const TlsContext> tls;  // null: plain text
   std::string options = "--";             // what they begin with on the command line
-  bool check_names = false;     // a server's certificate must name the host that was dialled
-  bool warns_of_names = false;  // Otherwise the first certificate that does not is reported.
-  // A certificate may have this name instead. The nodes of a managed Redis Cluster announce their
+  bool check_names = true;  // a server's certificate must name the host that was dialled
+  // A certificate may have this name instead. The nodes of a cluster often announce their
   // addresses, but share one certificate with the name that the user knows.
   std::string given_host = {};
 };
@@ -58,7 +57,7 @@ struct ServerChoice {
   // The other server of a command: its options begin with "--source-", and the environment has its
   // password under Redis's name.
   bool source = false;
-  bool check_names = false;  // this means TLS too
+  bool check_names = true;
 
   // With the password of the environment.
   Result<Credentials> credentials() const;

@@ -121,7 +121,7 @@ def test_a_cluster_into_a_cluster():
 def test_a_cluster_whose_certificate_lacks_the_addresses_that_it_announces():
     ports = free_ports(3)
     with authority() as ca, Server() as server, contextlib.ExitStack() as stack:
-        ca.sign("localhost")
+        ca.sign("localhost", address=None).sign("server", address=None, host="elsewhere")
         nodes = stack.enter_context(stock_cluster(
             [(*tls_options(ca, port), "--tls-cluster", "yes") for port in ports]))
         for node in nodes:
@@ -130,7 +130,7 @@ def test_a_cluster_whose_certificate_lacks_the_addresses_that_it_announces():
         command = main_line(f"localhost:{ports[0]}", "rediss")
         import_under_writes(command, server.port, [node.port for node in nodes], env)
         holdfast("compare", f"localhost:{ports[0]}", "--port", server.port, "--source-cacert",
-                 ca.file("ca"), "--source-check-names")
+                 ca.file("ca"))
         with nodes[1].client() as c:
             c("CONFIG", "SET", "tls-cert-file", str(ca.file("server")), "tls-key-file",
               str(ca.key("server")))

@@ -151,18 +151,34 @@ def test_a_tool_that_is_suspended_during_its_handshake_goes_on():
             check_equal(tool.stdout.read(), b"PONG\n")
 
 
-def test_names_are_checked_only_on_request():
-    with authority() as ca, Server(*ca.options()) as source, \
-            Server(*ca.options(), "tls.links=yes", "tls.check_names=yes") as server, \
-            server.client() as c:
-        said = answer(BINARY, "cli", "-p", source.port, *ca.flags(), "--check-names", "ping")
-        check("IP address mismatch" in said, said)
-        said = answer(BINARY, "cli", "-p", source.port, *ca.flags(), "ping")
-        check("PONG" in said and said.count("does not name that host") == 1, said)
-        c("REPLICAOF", "127.0.0.1", source.port)
-        wait_for("it says why", lambda: "IP address mismatch" in server.log())
-        c("CONFIG", "SET", "tls.check_names", "no")
-        wait_for("it follows", lambda: info(c)["master_link_status"] == "up")
+def test_names_are_checked():
+    with authority() as ca:
+        stranger = ca.sign("stranger", address=None, host="elsewhere").options("stranger")
+        with Server(*stranger) as source, Server(*ca.options(), "tls.links=yes") as server, \
+                server.client() as c:
+            ping = [BINARY, "cli", "-p", source.port, *ca.flags()]
+            for flags in [], ["--check-names"]:
+                said = answer(*ping, *flags, "ping")
+                check("IP address mismatch" in said and "PONG" not in said, said)
+            check_equal(answer(*ping, "--no-check-names", "ping").strip(), "PONG")
+            c("REPLICAOF", "127.0.0.1", source.port)
+            wait_for("it says why", lambda: "IP address mismatch" in server.log())
+            c("CONFIG", "SET", "tls.check_names", "no")
+            wait_for("it follows", lambda: info(c)["master_link_status"] == "up")
+
+
+def test_check_tells_whether_other_nodes_will_accept_the_names():
+    member = ["cluster.replication=raft", "cluster.node=1"]
+    storage = ["mode=storage", "cluster.node=11", "cluster.coordinators=1=127.0.0.1:7501/7401",
+               "cluster.listen=127.0.0.1:7411"]
+    with authority() as ca:
+        for lacking, *sets in ([None, *member, "cluster.members=1=localhost:7401/6380"],
+                               ["127.0.0.2", *member, "cluster.members=1=127.0.0.2:7401/6380"],
+                               [None, *storage], ["db", *storage, "cluster.announce=db:6380"],
+                               [None, *storage, "cluster.announce=db:6380", "tls.check_names=no"]):
+            sets = [f"--set={each}" for each in (*ca.options(), "tls.links=yes", *sets)]
+            said = answer(BINARY, "check", *sets)
+            check((f"does not name {lacking};" if lacking else "tls.links: yes") in said, said)
 
 
 def test_a_plain_source_beside_encrypted_links():

@@ -103,7 +103,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"tls.clients", "optional"},
       {"tls.links", "yes"},
       {"tls.replication", "no"},
-      {"tls.check_names", "yes"},
+      {"tls.check_names", "no"},
       {"tls.protocols", "TLSv1.3"},
       {"tls.ciphers", "HIGH:!aNULL"},
       {"tls.ciphersuites", "TLS_AES_128_GCM_SHA256"},

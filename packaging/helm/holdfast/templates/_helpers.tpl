@@ -46,9 +46,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
-{{/* This is not empty if tools are to check the names in the pods' certificates. */}}
-{{- define "holdfast.checksNames" -}}
-{{ regexFind "(?i)^(yes|true|on)$" (get (include "holdfast.settings" . | fromJson) "tls.check_names") }}
+{{/* This is not empty if tools are not to check the names in the pods' certificates. */}}
+{{- define "holdfast.ignoresNames" -}}
+{{ regexFind "(?i)^(no|false|off)$" (get (include "holdfast.settings" . | fromJson) "tls.check_names") }}
 {{- end }}
 
 {{/* (list ROOT STATEFULSET COUNT): its pods in the form of cluster.members. */}}

@@ -48,8 +48,8 @@ spec:
             {{- end }}
             {{- if .Values.tlsSecret }}
             - --cacert=/tls/ca.crt
-            {{- if include "holdfast.checksNames" . }}
-            - --check-names
+            {{- if include "holdfast.ignoresNames" . }}
+            - --no-check-names
             {{- end }}
             {{- end }}
           env:

@@ -36,8 +36,8 @@ template:
           - --cacert=/tls/ca.crt
           - --cert=/tls/tls.crt
           - --key=/tls/tls.key
-          {{- if include "holdfast.checksNames" . }}
-          - --check-names
+          {{- if include "holdfast.ignoresNames" . }}
+          - --no-check-names
           {{- end }}
           {{- end }}
         env:
