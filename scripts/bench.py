@@ -18,6 +18,7 @@ applications  BullMQ, Sidekiq, a session store, a rate limiter and a broadcast
 threads       the processor time of the data thread and of the process, by threads.network
 gateway       a server asked through a gateway, beside the same server asked directly
 reads         the processor time of a group's members, with and without reads at replicas
+confirmed     what a read costs a group's primary and a lone client, confirmed and under a lease
 spanning      requests over several shards, beside similar requests on one slot
 replicated    three copies, beside both with WAITAOF, etcd with three members, and Redis with WAIT
 restart       the time from the start of the process to the first correct answer
@@ -69,6 +70,7 @@ from benchmark import rivals
 from benchmark.against import against, rollback
 from benchmark.applications import applications
 from benchmark.commands import commands
+from benchmark.confirmed import confirmed
 from benchmark.copies import copies
 from benchmark.documents import add_document_options, documents
 from benchmark.few import few
@@ -94,9 +96,10 @@ from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (production, volatile, durable, suite, commands, applications,
-                                    threads, gateway, reads, spanning, replicated, restart, latency,
-                                    memory, large, scrape, tls, copies, wal, few, documents, queues,
-                                    tiered, overload, rollback, against, instructions)}
+                                    threads, gateway, reads, confirmed, spanning, replicated,
+                                    restart, latency, memory, large, scrape, tls, copies, wal, few,
+                                    documents, queues, tiered, overload, rollback, against,
+                                    instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 

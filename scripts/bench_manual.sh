@@ -26,6 +26,7 @@ section() {  # section NAME [OPTION...]
 for name in production durable replicated volatile commands applications memory gateway reads; do
   section $name
 done
+section confirmed
 section spanning --requests 1000000 --keys 200000
 section threads --keys 100000 --runs 7
 section documents --document-parts strings sizes knn kvrocks --graphs 2

@@ -38,10 +38,10 @@ class Coordinator {
   void receive(const Message& message);
   void link_changed(const Member& peer, bool up);
 
-  // Leads the cluster, with a lease: what map() says is what holds.
+  // Leads the cluster, with a lease. What is told of map() still waits for a round.
   bool leads() const {
     return core_.leading() && shard_.serves() &&
-           (shard_.lease_valid() || mutant(Mutant::kTellMapWithoutLease));
+           (shard_.holds_lease() || mutant(Mutant::kTellMapWithoutLease));
   }
   const ClusterCore& core() const { return core_; }
   std::vector<Problem> problems();

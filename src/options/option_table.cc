@@ -385,10 +385,10 @@ const OptionSpec kTable[] = {
      "undone. With any other command the node stops reporting, and counts as silent. 0: it never "
      "reports, and ends no script."},
     {yes_no(&O::cluster_lease_reads), "cluster.lease_reads", "", "", kAtStart,
-     "yes: a primary answers reads on its own while it holds a lease, which is the other copies' "
-     "promise not to replace it for the next 200 ms. This relies on clocks that keep running. no: "
-     "it asks the other copies for each read. Choose no if a whole machine can be paused and "
-     "resumed without its clock noticing."},
+     "no: a primary confirms each batch of reads with the other copies, which takes one round "
+     "trip. yes: it answers on its own while it holds a lease, which is their promise not to "
+     "replace it for the next 200 ms. A read can then be stale if the machine is paused together "
+     "with its clock, as a virtual machine can be."},
     {secret(&O::cluster_secret), "cluster.secret", "", "", kRuntime,
      "A secret that all nodes share, and with which they authenticate each other. Use at least 32 "
      "random bytes, written as text. Empty: anyone who can reach the port is accepted as a node. "

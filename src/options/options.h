@@ -160,7 +160,7 @@ struct Options {
   Founding cluster_founding = Founding::kAuto;
   std::string cluster_label_copy;
   int64_t cluster_failure_timeout_ms = 250;
-  bool cluster_lease_reads = true;
+  bool cluster_lease_reads = false;
   int64_t cluster_busy_timeout_ms = 15000;
   std::string cluster_secret;
   std::string cluster_previous_secret;  // empty: none

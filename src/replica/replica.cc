@@ -285,6 +285,8 @@ void Replica::perform(Action& action) {
     owner_.on_role(role->role);
   } else if (const auto* ready = std::get_if<ReadReady>(&action)) {
     owner_.on_read_ready(ready->token, ready->ok);
+  } else if (std::holds_alternative<RoundConfirmed>(action)) {
+    owner_.on_confirmed();
   } else if (const auto* log_read = std::get_if<ReadLog>(&action)) {
     read(*log_read);
   } else if (const auto* snapshot = std::get_if<SendSnapshot>(&action)) {

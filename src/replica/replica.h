@@ -67,7 +67,10 @@ class Replica final : public LogSource {
   void propose(LogGroup group, LogSlice slice);
 
   // Fresh readings of the clock, as leases need them.
-  bool lease_valid() const { return lease_end_ns_ == INT64_MAX || now_ns() < lease_end_ns_; }
+  bool holds_lease() const { return lease_end_ns_ == INT64_MAX || now_ns() < lease_end_ns_; }
+  // The round that has to confirm what has been read so far; 0 if the lease, which the reader has
+  // checked, is trusted. REQUIRES: core().serving().
+  uint64_t await_round() { return core_->trusts_lease() ? 0 : core_->await_round(); }
   bool accepting() const { return core_ != nullptr && core_->accepting(now_ns()); }
   // An entry that was committed here five to ten seconds ago. A member that lacks it lags far.
   Seq committed_earlier() const { return old_; }

@@ -54,6 +54,8 @@ class ReplicaOwner {
   virtual void on_role(Role role) = 0;
   // The answer to ReadAsked.
   virtual void on_read_ready(uint64_t token, bool ok) = 0;
+  // core().confirmed() has grown.
+  virtual void on_confirmed() = 0;
   virtual void on_store_failed(const Status& status) = 0;
   // That member needs a snapshot; SnapshotSent is to follow.
   virtual void on_send_snapshot(const Member& to) = 0;

@@ -571,7 +571,11 @@ bool Shard::exact() {
 // Other members have a copy, or are being given one.
 bool Shard::has_others() const { return replica_->core().has_others(); }
 
-bool Shard::lease_valid() const { return replica_->lease_valid(); }
+bool Shard::holds_lease() const { return replica_->holds_lease(); }
+
+void Shard::on_confirmed() {
+  if (events_.on_commit) events_.on_commit();
+}
 
 void Shard::on_read_ready(uint64_t token, bool ok) { reads_->on_ready(token, ok); }
 

@@ -97,7 +97,7 @@ struct RecoveryReport {
 
 // What a shard tells those who run it. Each may be empty.
 struct ShardEvents {
-  std::function<void()> on_commit;
+  std::function<void()> on_commit;  // also when a round is confirmed that replies wait for
   std::function<void(const Status&)> on_failure;
   // In a group: the shard serves from now on, or does no more; its clients have to know.
   std::function<void(bool serves)> on_serving;
@@ -146,9 +146,9 @@ class Shard final : private ReplicaOwner {
   // finds it empty. REQUIRES: it serves nobody, nothing of it is on its way to the engine, and its
   // checkpoints have been stopped.
   void end();
-  // What is there may be read now: nobody else can have changed it. To be asked after a command has
-  // come in.
-  bool lease_valid() const;
+  // Commands may run at once. Their replies still wait for a round, unless the lease is trusted.
+  // To be asked after a command has come in.
+  bool holds_lease() const;
   // Without a lease, and at a replica, reads are confirmed there.
   Reads& reads() { return *reads_; }
   // Commands that write may run.
@@ -307,6 +307,7 @@ class Shard final : private ReplicaOwner {
   void on_copy(NodeId at, Seq upto) override;
   void on_role(Role role) override;
   void on_read_ready(uint64_t token, bool ok) override;
+  void on_confirmed() override;
   void on_store_failed(const Status& status) override { fail(status); }
   void on_send_snapshot(const Member& to) override;
   void on_snapshot(const Message& message) override;

@@ -3,19 +3,26 @@
 
 #include <algorithm>
 
+#include "replica/replica.h"
+
 namespace holdfast {
 
+bool CommitPoint::confirmed() const { return round <= shard->replica()->core().confirmed(); }
+
 void Dependency::add_other(const CommitPoint& point) {
-  if (first_.seq == 0) {
-    first_ = point;
-    return;
-  }
+  if (seq_ != 0) return add_more(point);
+  shard_ = point.shard;
+  seq_ = point.seq;
+}
+
+void Dependency::add_more(const CommitPoint& point) {
   if (more_ == nullptr) more_ = std::make_unique<std::vector<CommitPoint>>();
   const auto found = std::ranges::find(*more_, point.shard, &CommitPoint::shard);
   if (found == more_->end()) {
     more_->push_back(point);
   } else {
     found->seq = std::max(found->seq, point.seq);
+    found->round = std::max(found->round, point.round);
   }
 }
 
@@ -32,9 +39,17 @@ bool Dependency::lost() const {
 Seq Dependency::of(const Shard* shard) const {
   Seq seq = 0;
   visit([&](const CommitPoint& point) {
-    if (point.shard == shard) seq = point.seq;
+    if (point.shard == shard) seq = std::max(seq, point.seq);
   });
   return seq;
+}
+
+bool Dependency::waits_for(const Shard& shard) const {
+  bool any = false;
+  visit([&](const CommitPoint& point) {
+    any = any || (point.shard == &shard && !point.committed());
+  });
+  return any;
 }
 
 }  // namespace holdfast

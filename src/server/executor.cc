@@ -292,7 +292,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   } else if (shards_.in_cluster() && !(outer.origin.is_trial && command.on_all_keys()) &&
              router_.route_of_keys(outer.client.settings.db, command, args).slot ==
                  Route::kNoSlot &&
-             !router_.may_look_everywhere(command)) {
+             !router_.may_look_everywhere(command, &nesting.looked_everywhere)) {
     reason = errors::kNotServed;
   } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
              (!counts_keys(command) || mistaken) &&

@@ -293,11 +293,12 @@ std::optional<std::vector<Shard*>> Router::shards_to_list(bool reads_backups,
   return listed;
 }
 
-bool Router::may_look_everywhere(const Command& command) const {
+bool Router::may_look_everywhere(const Command& command, bool* looks) const {
   if (!needs_data(command.spec.flags, command)) return true;
+  *looks = true;
   if (lacks_own_shard(hooks_, shards_)) return false;
   return std::ranges::all_of(shards_.served(), [&command](const Shard* shard) {
-    return shard->lease_valid() && !(command.has(kWrite) && shard->failed());
+    return shard->holds_lease() && !(command.has(kWrite) && shard->failed());
   });
 }
 

@@ -65,7 +65,8 @@ class Router {
                       const Route& route) const;
   // Whether a command without keys may run inside of a transaction or script, which has waited only
   // for the shard of its own keys.
-  bool may_look_everywhere(const Command& command) const;
+  // Sets `*looks` if the command reads them at all.
+  bool may_look_everywhere(const Command& command, bool* looks) const;
 
   // The shards whose keys DBSIZE, KEYS, SCAN and RANDOMKEY show: those that serve here. With
   // `reads_backups`, a node that clients know as a replica adds its copies. Nothing if one of these

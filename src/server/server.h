@@ -144,6 +144,8 @@ class Server {
   // True when the command has to wait: this primary cannot be sure that it still is one.
   bool waits_for_lease(const Session& session, const Command& command, const Route& route,
                        size_t request_end);
+  // What a reply waits for that shows what has just been read there. REQUIRES: the shard serves.
+  CommitPoint confirmation(Shard& shard);
   // The session is unblocked when its input so far may read the shard, or has to go elsewhere.
   void confirm_later(Shard& shard, const Session& session);
 
@@ -187,6 +189,7 @@ class Server {
 
   // All entries of this turn. Once a turn.
   Dependency entries_of_turn();
+  void begin_round_soon(Shard& shard);
   void confirm_reads();
   void turn_end();
   void listen_to(Shard& shard);
@@ -250,6 +253,7 @@ class Server {
     std::vector<uint64_t> sessions;  // that want to read it
   };
   std::vector<Unconfirmed> to_confirm_;  // of this turn
+  std::vector<Shard*> owing_rounds_;     // at this turn's end
   size_t expires_next_ = 0;              // the shard, by its place, that goes first
   bool active_expire_ = true;
   bool expire_slice_pending_ = false;

@@ -17,13 +17,15 @@ namespace holdfast {
 
 // --- leases ---
 
+// Under a lease, a command runs at once and its reply waits for confirmation(). Without one, this
+// primary may well be deposed, so the command waits here, where it can still be redirected.
 // `request_end`: in the session's buffer.
 bool Server::waits_for_lease(const Session& session, const Command& command, const Route& route,
                              size_t request_end) {
   if (mutant(Mutant::kServeWithoutLease)) return false;
   const auto confirms = [&](Shard* shard) {
     if (shard->replica()->core().alone() || !shard->serves() ||
-        !needs_data(session.effective_flags(command), command) || shard->lease_valid() ||
+        !needs_data(session.effective_flags(command), command) || shard->holds_lease() ||
         session.is_confirmed(*shard, request_end)) {
       return false;
     }
@@ -32,6 +34,17 @@ bool Server::waits_for_lease(const Session& session, const Command& command, con
   };
   if (route.shard != nullptr) return confirms(route.shard);
   return route.slot == Route::kNoSlot && std::ranges::count_if(shards_.all(), confirms) > 0;
+}
+
+CommitPoint Server::confirmation(Shard& shard) {
+  const uint64_t round = mutant(Mutant::kServeWithoutLease) ? 0 : shard.replica()->await_round();
+  if (round != 0) begin_round_soon(shard);
+  return {&shard, 0, round};
+}
+
+// The round begins at the turn's end, so that it confirms all reads of the turn.
+void Server::begin_round_soon(Shard& shard) {
+  if (!std::ranges::contains(owing_rounds_, &shard)) owing_rounds_.push_back(&shard);
 }
 
 void Server::confirm_later(Shard& shard, const Session& session) {
@@ -43,6 +56,11 @@ void Server::confirm_later(Shard& shard, const Session& session) {
 // All that came in this turn are confirmed together. They go on when that is done, or when others
 // have to answer them.
 void Server::confirm_reads() {
+  for (size_t i = 0; i < owing_rounds_.size(); ++i) {  // By index, because a step may add one.
+    Replica& replica = *owing_rounds_[i]->replica();
+    if (replica.core().may_begin_round()) replica.step(ReadsGathered{});
+  }
+  owing_rounds_.clear();
   for (const auto& [shard, waiting] : std::exchange(to_confirm_, {})) {
     std::vector<std::pair<uint64_t, uint64_t>> asked;  // who, and how far its input had come
     for (const uint64_t id : waiting) {
@@ -71,8 +89,7 @@ void Server::release_gateways() {
   for (Session& session : sessions()) {
     if (!session.of_gateway() || session.closing()) continue;
     const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
-      const bool waits =
-          session.output.waits_for(*shard) || session.depends_on.of(shard) > shard->commit_seq();
+      const bool waits = session.output.waits_for(*shard) || session.depends_on.waits_for(*shard);
       return waits && !shard->replica()->core().accepting(earlier_ns);
     });
     const BlockReason reason = session.block_reason();
@@ -134,7 +151,10 @@ void Server::serving_changed(Shard& shard, bool serves) {
     front_.relay().drop_waiting_for(shard);
   }
   for (Session& session : sessions()) {
-    if (!commits && session.rests_on(shard) > shard.commit_seq()) session.close_now(kUnknown);
+    if (!commits &&
+        (session.rests_on(shard) > shard.commit_seq() || session.depends_on.waits_for(shard))) {
+      session.close_now(kUnknown);
+    }
     if (!session.waits_by_command()) continue;
     const bool reads_map = session.block_reason() == BlockReason::kMap;
     if (reads_map && hooks_.admin == nullptr) continue;  // whoever leads, this node knows the map

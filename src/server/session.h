@@ -222,6 +222,8 @@ class Session final : public FrontClient, public CallOrigin {
   void start_over(const CommandContext& context);
   void record_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                       const ReplyWriter::Mark& start, bool traced);
+  void await_confirmation(const CommandContext& context, const Route& route, size_t end,
+                          uint64_t start);
   void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
   void settle_pushes();
   // session_blocking.cc

@@ -53,10 +53,11 @@ void CoordinatedCore::fence(const Message& message) {
   }
 }
 
-// A primary that is fenced with uncommitted entries has to reload its shard, so it puts the fence
-// off until they are committed. That is safe: to everybody else the fence is just a late message.
+// A primary that is fenced with uncommitted entries has to reload its shard, and closes the clients
+// whose replies wait. So it puts the fence off until none do. That is safe: to everybody else the
+// fence is just a late message.
 bool CoordinatedCore::commits_first(const Message& fence) {
-  if (fence.epoch == epoch() || !serving() || committed() == last()) return false;
+  if (fence.epoch == epoch() || !serving() || may_step_down()) return false;
   if (std::exchange(fenced_epoch_, epoch()) != epoch()) fenced_ns_ = now();
   if (now() - fenced_ns_ >= options().handover_ns) return false;
   fence_ = fence;
@@ -66,7 +67,7 @@ bool CoordinatedCore::commits_first(const Message& fence) {
 
 void CoordinatedCore::policy_committed() {
   check_handover();
-  if (fence_ && committed() == last()) fence(*std::exchange(fence_, {}));
+  if (fence_ && may_step_down()) fence(*std::exchange(fence_, {}));
 }
 
 void CoordinatedCore::form(const Message& message, const View& view) {

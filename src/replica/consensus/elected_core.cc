@@ -204,6 +204,7 @@ void ElectedCore::policy_committed() {
   if (mutant(Mutant::kMembersAtCommit)) adopt();
   check_handover();
   if (is_voter() || configs_.back().seq > committed().seq) return;
+  if (awaits_round()) return take_no_proposals();
   const Peer* best = nullptr;
   Member next;
   for (const auto& [id, peer] : peers()) {

@@ -65,6 +65,9 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
         core.act(ReadReady{read.token, false});
       }
     }
+    void operator()(const ReadsGathered&) const {
+      if (core.may_begin_round()) core.begin_read_round();
+    }
     void operator()(const HandOver& handover) const {
       if (!core.serving() || !core.has(handover.to)) return;
       if (handover.to == core.self() && !core.options_.coordinated) return;

@@ -13,8 +13,8 @@
 //   R3  nothing is committed before the epoch's first entry is, nor before the epoch is active.
 //   R4  nothing committed is ever truncated.
 //   R5  one leader an epoch.
-//   R6  a read is confirmed by messages sent after it was asked for, or under a lease that ends
-//       before any later leader may begin.
+//   R6  a read is confirmed by messages sent after it was asked for. Only with `lease_reads` is a
+//       lease enough, which ends before any later leader may begin.
 //
 // Time: nanoseconds of a clock that runs on while the machine sleeps (Clock::boot_ns), read anew
 // for every event. Safety rests on no clock but for leases, which assume that two clocks drift by
@@ -61,6 +61,8 @@ struct Written {
 struct ReadAsked {
   uint64_t token = 0;
 };
+// The reads of a turn have been made, so the round that await_round() has named may begin.
+struct ReadsGathered {};
 // Let `to` lead, soon and in order. With a coordinator also the leader itself, of a view with other
 // members.
 struct HandOver {
@@ -133,7 +135,7 @@ struct StandsBack {
 using Event =
     std::variant<Tick, Received, Proposed, Written, ReadAsked, HandOver, Found, ChangeMembers,
                  StoreFailed, Released, SnapshotInstalled, SnapshotSent, LogRead, MemberBusy,
-                 StateWhole, LeftOut, LearnerIs, LogFollowed, LogHeld, StandsBack>;
+                 StateWhole, LeftOut, LearnerIs, LogFollowed, LogHeld, StandsBack, ReadsGathered>;
 
 // --- actions, to be done in order ---
 
@@ -164,6 +166,8 @@ struct ReadReady {
   uint64_t token = 0;
   bool ok = false;  // false: this replica does not lead (any more)
 };
+// confirmed() has grown, and replies may have waited for that.
+struct RoundConfirmed {};
 // Entries from `from` on are to be read back from the device; LogRead is to follow. At least one,
 // and no more once there are `max_bytes`.
 struct ReadLog {
@@ -180,7 +184,7 @@ struct ChangeAgain {
   Membership to;
 };
 using Action = std::variant<Send, AppendLog, TruncateLog, SaveHardState, Committed, RoleChanged,
-                            ReadReady, ReadLog, SendSnapshot, ChangeAgain>;
+                            ReadReady, ReadLog, SendSnapshot, ChangeAgain, RoundConfirmed>;
 
 // What a replica finds of itself at start.
 struct ReplicaState {
@@ -290,10 +294,21 @@ class ReplicaCore {
   // Whether a snapshot of the log up to there may take the place of this one. Not if the log goes
   // on behind it: entries may have been acknowledged there (I26).
   bool wants_snapshot(const LogPosition& upto) const;
-  // The lease covers this instant. The clock must have been read after the request came in.
-  bool lease_valid(int64_t now_ns) const { return now_ns < lease_end_ns(); }
-  // Until when it does, as long as nothing happens.
+  // Until when the others have promised not to replace this leader, as long as nothing happens.
   int64_t lease_end_ns() const;
+  // Whether the lease is proof that this replica leads. Otherwise it only makes that likely.
+  bool trusts_lease() const;
+  // Such a proof covers this instant. The clock must have been read after the request came in.
+  bool lease_valid(int64_t now_ns) const { return trusts_lease() && now_ns < lease_end_ns(); }
+  // What has been read so far may be shown when confirmed() has reached the round that this
+  // returns. A leader does not hand over before that. REQUIRES: serving().
+  uint64_t await_round() { return awaited_round_ = round_ + 1; }
+  uint64_t confirmed() const { return confirmed_; }
+  // That round has not begun yet, and no other is under way.
+  bool may_begin_round() const { return awaited_round_ > round_ && confirmed_ == round_; }
+  // Whether that message alone proves that this replica led when it was sent, because its sender
+  // and this replica are W members.
+  bool is_confirmed_by(const Message& message) const;
 
  protected:
   // All outlive the core.
@@ -325,6 +340,7 @@ class ReplicaCore {
     std::deque<Round> rounds;
     uint64_t round_ok = 0;              // newest that was answered
     int64_t round_ok_sent_ns = kNever;  // when that one was sent
+    bool is_quick = false;              // It was needed for the last round that was confirmed.
     int64_t heard_ns = kNever;
   };
 
@@ -335,7 +351,7 @@ class ReplicaCore {
   virtual void policy_promised() {}         // the newest promise is durable
   virtual void policy_handover() = 0;       // the target has everything
   virtual void policy_durable_start() = 0;  // the epoch's first entry is on W members' media
-  virtual void policy_committed() {}
+  virtual void policy_committed() {}        // or confirmed
   virtual void policy_log_changed(Seq /*from*/) {}  // entries from there on are new
   virtual void policy_released() {}
   virtual void policy_snapshot(const SnapshotInstalled&) {}
@@ -401,6 +417,9 @@ class ReplicaCore {
     if (!handover_) handover_ = HandOver{};
   }
   void check_handover();
+  // No reply waits for a commit or a round, so no client loses anything if this leader goes.
+  bool may_step_down() const { return committed_ == last() && !awaits_round(); }
+  bool awaits_round() const { return confirmed_ < awaited_round_; }
 
  private:
   struct Outstanding {
@@ -446,9 +465,13 @@ class ReplicaCore {
   void send_entries(const Member& id, Peer& peer, const LogSlice& slice);
   void take(const LogRead& read);
   void beat();
+  void begin_read_round();
+  void note_quick_members(uint64_t round);
   void leader_tick();
   void answer_reads();
   uint64_t confirmed_round() const;
+  template <typename Value>
+  Value reached_by(size_t others, Value Peer::* field, Value none) const;
   Seq quorum_durable() const;
   void written(uint64_t write);
   void stop_leading();
@@ -495,6 +518,10 @@ class ReplicaCore {
   bool active_ = false;
   bool start_durable_ = false;
   uint64_t round_ = 0;
+  uint64_t confirmed_ = 0;      // the newest round that W members have answered
+  uint64_t awaited_round_ = 0;  // see await_round()
+  uint64_t ticked_round_ = 0;   // the newest at the last tick
+  uint64_t beat_round_ = 0;     // the newest that was sent to all
   uint64_t match_round_ = 0;
   uint64_t reads_asked_ = 0;
   std::deque<std::pair<uint64_t, int64_t>> rounds_;  // some of them, with the time of each

@@ -1,5 +1,6 @@
 // The leader's half of ReplicaCore: sending its log, counting copies, leases and reads.
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -77,6 +78,7 @@ void ReplicaCore::stop_leading() {
   epoch_start_ = 0;
   active_ = false;
   handover_.reset();
+  awaited_round_ = 0;
   for (const Read& read : reads_) act(ReadReady{read.token, false});
   reads_.clear();
 }
@@ -247,9 +249,25 @@ void ReplicaCore::advance_commit() {
 
 // --- rounds: heartbeats, leases, reads ---
 
+// The greatest value of the field that so many other members have reached, or else `none`. This
+// runs at each step, and there are few members, so it counts instead of sorting a copy.
+template <typename Value>
+Value ReplicaCore::reached_by(size_t others, Value Peer::* field, Value none) const {
+  Value best = none;
+  for (const auto& [id, peer] : peers_) {
+    const Value value = peer.*field;
+    if (value <= best) continue;
+    const auto reaches = [&](const auto& other) {
+      return other.second.*field >= value && has(other.first);
+    };
+    if (std::cmp_greater_equal(std::ranges::count_if(peers_, reaches), others)) best = value;
+  }
+  return best;
+}
+
 void ReplicaCore::beat() {
   beat_ns_ = now_;
-  const uint64_t round = ++round_;
+  const uint64_t round = beat_round_ = ++round_;
   // Reads may have rounds follow each other fast: not each is remembered.
   const bool kept = rounds_.empty() || now_ - rounds_.back().second >= options_.heartbeat_ns / 2;
   if (kept) rounds_.emplace_back(round, now_);
@@ -259,6 +277,25 @@ void ReplicaCore::beat() {
     if (peer.rounds.size() > kRoundsKept) peer.rounds.pop_front();
     send(id, Heartbeat{round, committed_.seq});
   }
+}
+
+// One round is under way at a time, so that any number of reads costs no more than that. It goes
+// only to the members that were quickest last time. If one of them is late, a tick asks all.
+void ReplicaCore::begin_read_round() {
+  if (confirmed_ != round_ || disk_stalled(now_)) return;
+  const auto is_quick = [this](const auto& peer) {
+    return peer.second.is_quick && has(peer.first);
+  };
+  const auto quick = std::ranges::count_if(peers_, is_quick) + (has(self()) ? 1 : 0);
+  if (std::cmp_less(quick, write_quorum_)) return beat();
+  ++round_;
+  for (const auto& peer : peers_) {
+    if (is_quick(peer)) send(peer.first, Heartbeat{round_, committed_.seq});
+  }
+}
+
+void ReplicaCore::note_quick_members(uint64_t round) {
+  for (auto& [id, peer] : peers_) peer.is_quick = peer.round_ok >= round;
 }
 
 void ReplicaCore::on(const Message& message, const HeartbeatOk& ok) {
@@ -302,7 +339,10 @@ void ReplicaCore::leader_tick() {
     const bool waiting = peer.state == Peer::kMatching;
     if (waiting && now_ - peer.match_sent_ns >= 2 * options_.heartbeat_ns) send_match(id, peer);
   }
-  if (now_ - beat_ns_ >= options_.heartbeat_ns) beat();
+  const bool is_late = confirmed_ < round_ && round_ == ticked_round_ && round_ != beat_round_;
+  if (is_late || now_ - beat_ns_ >= options_.heartbeat_ns) beat();
+  if (may_begin_round()) begin_read_round();
+  ticked_round_ = round_;
 }
 
 std::vector<PeerStatus> ReplicaCore::peer_status() const {
@@ -340,61 +380,64 @@ bool ReplicaCore::accepting(int64_t now_ns) const {
   return led_since_ns_ > since || heard_from(write_quorum_, since);
 }
 
+// A leader that is its own quorum has a lease that rests on no clock.
+bool ReplicaCore::trusts_lease() const {
+  return options_.lease_reads || (write_quorum_ <= 1 && has(self())) ||
+         mutant(Mutant::kReadUnconfirmed);
+}
+
+// The sender had promised no later epoch, and neither has this replica.
+bool ReplicaCore::is_confirmed_by(const Message& message) const {
+  return ready() && message.epoch == epoch() && has(message.from) &&
+         write_quorum_ <= (has(self()) ? 2U : 1U);
+}
+
 int64_t ReplicaCore::lease_end_ns() const {
   if (mutant(Mutant::kReadWithoutLease) && serving() && start_committed()) return INT64_MAX;
-  if (!options_.lease_reads || lease_renounced_ || !serving()) return kNever;
+  if (lease_renounced_ || !serving()) return kNever;
   if (handover_ && !mutant(Mutant::kHandoverKeepsLease)) return kNever;
   if (!start_committed() && !mutant(Mutant::kReadBeforeStart)) return kNever;
   if (only_voter()) return INT64_MAX;
-  std::vector<int64_t> sent;
-  for (const Member& member : members_) {
-    const auto peer = peers_.find(member);
-    if (peer != peers_.end()) sent.push_back(peer->second.round_ok_sent_ns);
-  }
   // A leader whom the newest members leave out is none of the W.
   const size_t others = write_quorum_ - (has(self()) && write_quorum_ != 0 ? 1 : 0);
   if (others == 0) return disk_stalls_ns();  // whoever could lead instead has to ask this one first
-  if (sent.size() < others) return kNever;
-  std::sort(sent.begin(), sent.end(), std::greater<>());
+  const int64_t sent_ns = reached_by(others, &Peer::round_ok_sent_ns, kNever);
   const int64_t lasts = options_.lease_ns - options_.lease_ns / ReplicaOptions::kDrift;
-  return std::min(sent[others - 1] + lasts, disk_stalls_ns());
+  return std::min(sent_ns + lasts, disk_stalls_ns());
 }
 
 // The newest round that W members, self counted, have answered.
 uint64_t ReplicaCore::confirmed_round() const {
-  std::vector<uint64_t> rounds;
-  for (const Member& member : members_) {
-    const auto peer = peers_.find(member);
-    if (member == self()) rounds.push_back(round_);
-    if (peer != peers_.end()) rounds.push_back(peer->second.round_ok);
-  }
-  if (rounds.size() < write_quorum_ || write_quorum_ == 0) return 0;
-  std::sort(rounds.begin(), rounds.end(), std::greater<>());
-  return rounds[write_quorum_ - 1];
+  if (write_quorum_ == 0) return 0;
+  const size_t others = write_quorum_ - (has(self()) ? 1 : 0);
+  return others == 0 ? round_ : reached_by(others, &Peer::round_ok, uint64_t{0});
 }
 
-// Answers the reads that are confirmed (R6), and has the others asked for: with one round at a
-// time, so that any number of reads costs no more than that.
+// Answers the reads that are confirmed (R6), and has the others asked for.
 void ReplicaCore::answer_reads() {
-  if (reads_.empty() || !leading()) return;
-  if (!start_committed() && !mutant(Mutant::kReadBeforeStart)) return;
-  const uint64_t confirmed = confirmed_round();
-  const bool leased = lease_valid(now_);
-  while (!reads_.empty()) {
-    // Who is alone with its quorum needs no round.
-    const bool known = write_quorum_ <= 1 && has(self());
-    const bool older = mutant(Mutant::kReadFromOlderRound) && confirmed > 0;
-    if (!leased && !known && !older && confirmed < reads_.front().round) break;
+  if (!leading()) return;
+  if (const uint64_t round = confirmed_ < round_ ? confirmed_round() : 0; round > confirmed_) {
+    const bool was_awaited = awaits_round();
+    confirmed_ = round;
+    note_quick_members(round);
+    if (was_awaited) act(RoundConfirmed{});
+    if (was_awaited && handover_) policy_committed();
+  }
+  if (handover_ && may_begin_round()) begin_read_round();
+  if (reads_.empty() || (!start_committed() && !mutant(Mutant::kReadBeforeStart))) return;
+  // Who is alone with its quorum needs no round.
+  const bool known = (write_quorum_ <= 1 && has(self())) || lease_valid(now_) ||
+                     (mutant(Mutant::kReadFromOlderRound) && confirmed_round() > 0);
+  while (!reads_.empty() && (known || reads_.front().round <= confirmed_)) {
     act(ReadReady{reads_.front().token, true});
     reads_.pop_front();
   }
-  const bool ask = !reads_.empty() && reads_.back().round > round_;
-  if (ask && confirmed == round_ && !disk_stalled(now_)) beat();
+  if (!reads_.empty() && reads_.back().round > round_) begin_read_round();
 }
 
 // A leader that is deposed with uncommitted entries has to reload its shard.
 void ReplicaCore::check_handover() {
-  if (!handover_ || committed_ != last()) return;
+  if (!handover_ || !may_step_down()) return;
   const auto peer = peers_.find(handover_->to);
   const bool has_all = peer == peers_.end() ? handover_->to == self() && durable_ == last().seq
                                             : peer->second.durable == last().seq;

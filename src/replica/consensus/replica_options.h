@@ -24,7 +24,7 @@ struct ReplicaOptions {
   int64_t quorum_lost_ns = 400 * kMs;  // nothing heard from W for so long: accept no writes
   int64_t disk_stall_ns = 500 * kMs;   // a write takes longer than its bytes need: look dead
   int64_t handover_ns = 500 * kMs;     // at most
-  bool lease_reads = true;             // false: every read is confirmed
+  bool lease_reads = true;             // false: reads are confirmed even under a lease
   uint64_t prepare_bytes = 256 << 10;  // of entries that are read back for a member
   uint64_t window_bytes = 8 << 20;     // sent to a member and not acknowledged
   size_t window_prepares = 64;

@@ -30,7 +30,8 @@ void Reads::receive(const Message& message) {
   if (const auto* question = std::get_if<ReadIndex>(&message.body)) {
     // A replica has one question under way, so it has given up an earlier one.
     std::erase_if(questions_, [&](const Question& each) { return each.asker == message.from; });
-    questions_.push_back({message.from, question->number, last_hold_});
+    questions_.push_back(
+        {message.from, question->number, last_hold_, core.is_confirmed_by(message)});
     answer_questions();
   } else if (const auto* used = std::get_if<KeysUsed>(&message.body)) {
     if (host_.serves) take(*used);
@@ -93,11 +94,12 @@ void Reads::answer_questions() {
 }
 
 void Reads::answer(const Question& question) {
-  confirm_lead([this, question](bool leads) {
+  const auto tell = [this, question](bool leads) {
     const Seq index = leads && host_.serves ? host_.committed.last.seq : 0;
     host_.replica.send(ReadIndexIs{question.number, index, host_.reactor.clock().wall_ms()},
                        question.asker);
-  });
+  };
+  question.proves_lead ? tell(true) : confirm_lead(tell);
 }
 
 // With a slow clock, this replica would show keys that have expired at the primary.

@@ -1,10 +1,11 @@
 // Reads: finds out when a copy of a shard may be read, so that the reader sees every write that was
 // acknowledged before it asked.
 //
-// A primary needs its lease, or a round of its members (R6). A replica asks its primary, which
-// makes sure in the same way that it still leads, and answers with its commit position, the *read
-// index* (Ongaro 2014, section 6.4). The replica may be read once it has applied that much. It has
-// one question under way at a time, which serves all reads that came before it.
+// A primary needs a round of its members (R6). A replica asks its primary, which answers with its
+// commit position, the *read index* (Ongaro 2014, section 6.4). If the two are a quorum, the
+// question itself proves that the primary still led; otherwise that needs a round too. The replica
+// may be read once it has applied the index. It has one question under way at a time, which serves
+// all reads that came before it.
 //
 // A replica that gets no answer soon, or lags, gives up and asks nothing for a while. Its reads
 // then go to the primary.
@@ -79,6 +80,7 @@ class Reads {
     Member asker;
     uint64_t number;
     uint64_t last_hold;  // of those before it
+    bool proves_lead;
   };
 
   void ask_primary();

@@ -264,7 +264,6 @@ void Participant::confirm(Branch& branch) {
     sender_.send_after(ok ? seen : 0, to, step_of(attempt, Pledged{ok}));
   });
   erase(branch);
-  if (shard_.lease_valid()) return answer(true);
   shard_.reads().confirm_lead(std::move(answer));
 }
 

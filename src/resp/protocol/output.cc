@@ -125,7 +125,7 @@ void Output::fill(const Late& late, std::string_view bytes) {
 }
 
 void Output::hold_from(uint64_t position, const CommitPoint& what) {
-  if (!holds_.empty() && holds_.back().from <= position) {
+  if (!holds_.empty() && holds_.back().from <= position && what.round == 0) {
     CommitPoint& last = holds_.back().what;
     if (last.shard != nullptr && last.shard == what.shard && last.shard->gathers(last.seq)) {
       last.seq = std::max(last.seq, what.seq);  // the two are committed at once
@@ -137,7 +137,7 @@ void Output::hold_from(uint64_t position, const CommitPoint& what) {
   auto at = holds_.end();
   while (at != holds_.begin() && std::prev(at)->from >= position) --at;
   const auto covers = [](const CommitPoint& a, const CommitPoint& b) {
-    return a.shard == b.shard && a.seq >= b.seq;
+    return a.shard == b.shard && a.seq >= b.seq && a.round >= b.round;
   };
   if (at != holds_.begin() && covers(std::prev(at)->what, what)) return;
   const auto covered =

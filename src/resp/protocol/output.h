@@ -107,7 +107,7 @@ class Output {
   bool held() const { return !holds_.empty(); }
   // What the first held reply waits for; null when none is held.
   const CommitPoint* waits_for() const { return holds_.empty() ? nullptr : &holds_.front().what; }
-  // Any of them waits for an entry of this shard.
+  // Any of them waits for an entry or a round of this shard.
   bool waits_for(const Shard& shard) const;
   // Drops the first holds, as far as `committed` says so of what they wait for.
   template <typename Committed>

@@ -49,7 +49,7 @@ std::vector<Published> Relay::take_pending() {
 
 void Relay::drop_waiting_for(const Shard& shard) {
   dropped_ += std::erase_if(waiting_, [&](const Waiting& one) {
-    const bool waits = one.depends_on.of(&shard) > shard.commit_seq();
+    const bool waits = one.depends_on.waits_for(shard);
     if (waits) bytes_ -= one.message.text->size();
     return waits;
   });

@@ -1,9 +1,11 @@
 // Session: a request that has been admitted and prepared is queued, answered again or run, and its
 // reply is held until what it shows is committed.
+#include <algorithm>
 #include <string>
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "replica/replica.h"
 #include "resp/protocol/refusals.h"
 #include "server/commands/within.h"
 #include "server/copies.h"
@@ -178,6 +180,29 @@ void Session::start_over(const CommandContext& context) {
   }
 }
 
+// The reply from `start` on waits until each shard that the command has used is known to have had
+// no other primary. An entry that has not left yet proves that by its commit, so a write needs no
+// round. `end`: of the request, in the buffer.
+void Session::await_confirmation(const CommandContext& context, const Route& route, size_t end,
+                                 uint64_t start) {
+  const auto confirm = [&](Shard* shard) {
+    if (!shard->serves() || shard->gathers(context.observed().of(shard)) ||
+        is_confirmed(*shard, end)) {
+      return;
+    }
+    const CommitPoint round = server_.confirmation(*shard);
+    if (round.round == 0) return;
+    output.hold_from(start, round);
+    flush_soon();
+    if (front.deliveries().pending() || front.relay().pending()) depends_on.add(round);
+  };
+  const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
+  if (route.shard != nullptr) confirm(route.shard);
+  if (route.shard == nullptr || (nests && request.nesting.looked_everywhere)) {
+    std::ranges::for_each(server_.shards().all(), confirm);
+  }
+}
+
 void Session::apply(const Command& command, const ParsedRequest& parsed, const Route& route,
                     int64_t now_ms, int64_t* clock_ns) {
   const auto args = args_of(parsed);
@@ -212,6 +237,9 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     *clock_ns = server_.clock().mono_ns();
     return;
   }
+  // EXEC forgets the flags of its commands when it runs.
+  const bool is_confirmable = (route.shard == nullptr || !route.shard->replica()->core().alone()) &&
+                              needs_data(effective_flags(command), command);
   CallTimes times{request.came_ns, *clock_ns};
   const ReplyWriter::Mark mark{start, reply.error_count()};
   if (route.spans) [[unlikely]] {
@@ -233,6 +261,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     if (request.stands_in && reply.error_count() == mark.errors) ++front.stats().replica_reads;
     const CommitPoint wrote = executor.end(context, route, times);
     parsed.traced ? trace_reply(context, wrote, times, start) : finish_reply(context, start);
+    if (is_confirmable && !closing()) await_confirmation(context, route, parsed.end, start);
   }
   settle_pushes();
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();

@@ -103,6 +103,8 @@ struct NodeRequest {
     bool changed = false;         // one of its commands has written or published
     bool took_effect = false;     // not all such commands came to nothing
     bool turned_away = false;     // before that, the node refused one of them for the moment
+    // One of its commands has no keys, and has used all shards of this node.
+    bool looked_everywhere = false;
     Told told = {};
   } nesting;
 };

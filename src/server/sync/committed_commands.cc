@@ -97,8 +97,7 @@ void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
 
 void CommittedCommands::note_place(int64_t now_ms, std::string* out) const {
   if (!wanted_.notes || !at_end() || !whole_ || !shard_.accepts_writes()) return;
-  // Another primary may have taken writes. Without leases, that can never be ruled out.
-  if (!shard_.lease_valid() && shard_.replica()->core().options().lease_reads) return;
+  if (!shard_.holds_lease()) return;  // Another primary may have taken writes.
   put_note("#UPTO:", log_.at(), std::max(now_ms, shard_.log_clock_ms()), out);
 }
 

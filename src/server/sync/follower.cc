@@ -267,8 +267,16 @@ bool Follower::stream_some(ClientConn& client, int64_t now_ms) {
   if (!commands.empty()) changed_ = sent_ + commands.size();
   const bool asks = std::exchange(asks_, false);
   if (asks && !terms.notes) append_command(&commands, {"REPLCONF", "GETACK", "*"});
+  const size_t changes = commands.size();
   if (asks || !commands.empty()) {
     for (const auto& log : logs_) log->note_place(now_ms, &commands);
+  }
+  // Such a note says that nothing else has been written so far, so it is confirmed like a read.
+  for (size_t i = 0; i < shards_.size() && commands.size() > changes; ++i) {
+    Shard& shard = *shards_[i];
+    const uint64_t round =
+        shard.serves() && shard.holds_lease() ? shard.replica()->await_round() : 0;
+    if (round != 0) client.output.hold_from(client.output.position() + changes, {&shard, 0, round});
   }
   if (primary_ && logs_.front()->whole() && !more_to_send()) {
     append_command(&commands, {"REPLCONF", "PRIMARY", primary_->to_string(),

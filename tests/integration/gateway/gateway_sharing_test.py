@@ -182,7 +182,8 @@ def test_short_connections_use_up_no_ports_and_inherit_no_watch(cluster, login):
 
 
 def test_a_read_does_not_wait_for_the_write_of_another_client():
-    with Group(STEADY, gateway_ports=True) as group:
+    """The write waits for the replicas, so the read must do without them."""
+    with Group(STEADY, "cluster.lease_reads=yes", gateway_ports=True) as group:
         primary = group.primary()
         with connect(group.gateways[primary]) as writer, connect(group.gateways[primary]) as reader:
             writer("SET", "read", "old")

@@ -186,8 +186,8 @@ def test_a_paused_primary_acknowledges_nothing_afterwards():
     paused_primary()
 
 
-def test_reads_are_confirmed_where_clocks_may_stand_still():
-    paused_primary("cluster.lease_reads=no")
+def test_a_paused_primary_knows_that_its_lease_is_over():
+    paused_primary("cluster.lease_reads=yes")
 
 
 def paused_primary(*sets):
@@ -222,7 +222,7 @@ def paused_primary(*sets):
                 c.send("GET", "k")
             replies = [c.read() for _ in range(101)]
             check_equal(replies[::2], [b"new"] + [b"%d" % n for n in range(50)])
-        check_equal(group.shard(new)["lease"], 0 if sets else 1, "a lease")
+        wait_for("a lease", lambda: group.shard(new)["lease"] == 1)
         check_same_data(group)
 
 

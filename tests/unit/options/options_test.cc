@@ -145,7 +145,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"cluster.label_copy", "node.label"},
       {"cluster.failure_timeout_ms", "3000"},
       {"cluster.busy_timeout_ms", "60000"},
-      {"cluster.lease_reads", "no"},
+      {"cluster.lease_reads", "yes"},
       {"cluster.secret", "a \"b\""},
       {"cluster.previous_secret", "old"},
       {"source.user", "replica"},

@@ -291,12 +291,12 @@ TEST_CASE("replica core: any number of reads share a round, and a read waits for
   for (uint64_t token = 1; token <= 100; ++token) f.step(ReadAsked{token});
   CHECK(f.reads.empty());
   const auto beats = f.take<Heartbeat>();
-  REQUIRE(beats.size() == 2);  // one to each member: the first read's
+  REQUIRE(beats.size() == 1);  // the first read's, to the member that has answered
   f.receive(2, 1, HeartbeatOk{beats[0].round, 1, 1});
   CHECK(f.reads.size() == 1);
   const auto more = f.take<Heartbeat>();
-  REQUIRE(more.size() == 2);  // all others'
-  f.receive(3, 1, HeartbeatOk{more[0].round, 1, 1});
+  REQUIRE(more.size() == 1);  // all others'
+  f.receive(2, 1, HeartbeatOk{more[0].round, 1, 1});
   CHECK(f.reads.size() == 100);
 }
 

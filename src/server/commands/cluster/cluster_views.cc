@@ -238,7 +238,7 @@ void reply_epoch(CommandContext& c, const Shard& shard) {
   facts.text("role", role_name(core.role()));
   facts.number("promised", core.epoch());
   facts.number("leader", core.leader().node);
-  facts.number("lease", replica->lease_valid() ? 1 : 0);
+  facts.number("lease", replica->holds_lease() ? 1 : 0);
   facts.number("commit", shard.commit_seq());
 }
 

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "base/mutant.h"
 #include "resp/protocol/errors.h"
 #include "server/commands/arguments.h"
 #include "server/server.h"
@@ -11,7 +12,10 @@ namespace holdfast {
 namespace {
 
 bool leads(CommandContext& c, const ClusterAdmin& admin) {
-  if (admin.leads()) return true;
+  if (admin.leads()) {
+    if (!mutant(Mutant::kTellMapWithoutLease)) c.observe(c.server.confirmation(c.shard()));
+    return true;
+  }
   const std::string leader = admin.leader_address();
   return refuse(
       c, leader.empty() ? "CLUSTERDOWN The coordinators have no leader" : errors::moved(0, leader));

@@ -100,7 +100,7 @@ void shard_info(CommandContext& c) {
   facts.number("last", std::max(core->last().seq, c.shard().last_seq()));
   facts.number("durable", core->durable());
   facts.number("commit", c.shard().commit_seq());
-  facts.number("lease", c.shard().replica()->lease_valid() ? 1 : 0);
+  facts.number("lease", c.shard().replica()->holds_lease() ? 1 : 0);
   facts.number("trusted", core->trusted() ? 1 : 0);
   facts.number("whole", core->whole() ? 1 : 0);
   facts.number("accepting", c.shard().accepts_writes() ? 1 : 0);
