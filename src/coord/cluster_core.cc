@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -409,6 +410,17 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
     if (answers < needed) {
       return waits(of_shard(shard.id) + ": " + why + "; a failover needs " +
                    std::to_string(needed) + " running members, and has " + std::to_string(answers));
+    }
+    // A new view could not begin, whereas the primary of this one still answers reads.
+    const auto has_room = [&](const Member& member) {
+      const ReplicaReport* report = replica_report(member, shard.id);
+      return fresh(member) &&
+             !(report != nullptr && report->stalled && ranks_.told(member.node).full);
+    };
+    if (fresh(view.primary) && leads != nullptr && leads->role == Role::kPrimary &&
+        !leads->stalled &&
+        std::cmp_less(std::ranges::count_if(view.members, has_room), view.write_quorum)) {
+      return waits(of_shard(shard.id) + ": " + why + "; the disks of its replicas are full");
     }
     if (!gone(view.primary.node) && hasty(state)) return;
     state.changes.push_back(now_);

@@ -583,6 +583,10 @@ void Shard::on_reads(const Message& message) { reads_->receive(message); }
 
 bool Shard::accepts_writes() const { return !failed() && serves_ && replica_->accepting(); }
 
+bool copies_are_full(const Shard& shard) {
+  return shard.serves() && shard.replica()->core().copies_are_full();
+}
+
 Epoch Shard::epoch() const { return replica_->core().epoch(); }
 
 bool Shard::shows_committed() {

@@ -383,6 +383,9 @@ class Shard final : private ReplicaOwner {
   Lifetime lifetime_;
 };
 
+// At a primary: too few other members have room on their disks for a write that adds data.
+bool copies_are_full(const Shard& shard);
+
 // Opens the engine. In a group, what is damaged and can be had from the others is given up, as
 // little as it may. `id`: whose promise says so, durably.
 Result<std::vector<RecoveredShard>> open_store(Engine& engine, ShardId id, bool in_group);

@@ -82,7 +82,10 @@ class Admission {
   std::string_view refusal(Shard* shard, uint32_t flags) const {
     if ((flags & kDenyOom) != 0 && memory_.out_of_memory()) return errors::kOutOfMemory;
     if (shard == nullptr) return {};
-    if ((flags & kFillsDevice) != 0 && shard->engine().out_of_space()) return errors::kDeviceFull;
+    if ((flags & kFillsDevice) != 0) {
+      if (shard->engine().out_of_space()) return errors::kDeviceFull;
+      if (copies_are_full(*shard)) return errors::kCopiesFull;
+    }
     if ((flags & kWrite) == 0) return {};
     if (shard->failed()) return errors::kLogFailed;
     return shard->engine().removed() ? errors::kStoreRemoved : std::string_view();

@@ -187,6 +187,7 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
     if (route.shard == nullptr || !route.shard->serves()) return moved(route, command, args);
     if (!writes || !cannot_write(*route.shard)) return {};
     const bool goes = route.shard->replica()->core().hands_over();
+    if (!goes && copies_are_full(*route.shard)) return std::string(errors::kCopiesFull);
     return std::string(goes ? errors::kLeadsNext : errors::kNoReplicas);
   }
   // Without keys: whatever is served here.
@@ -232,8 +233,9 @@ const std::vector<Shard*>& Router::find_stranded() {
 std::string_view Router::refusal_if_stranded(uint32_t flags, const Command& command,
                                              const Route& route) const {
   const bool keyless = route.shard == nullptr && route.slot == Route::kNoSlot;
+  // Members whose disks are full still confirm reads, and writes are refused with that reason.
   const bool concerned = std::ranges::any_of(stranded_, [&](const Shard* shard) {
-    return shard->serves() && (keyless || shard == route.shard);
+    return shard->serves() && (keyless || shard == route.shard) && !copies_are_full(*shard);
   });
   if (!concerned || !needs_data(flags, command)) return {};
   return "CLUSTERDOWN Most copies of a shard do not answer; 'holdfast status' names their nodes";

@@ -86,7 +86,11 @@ void Server::release_gateways() {
   const std::vector<Shard*>& stranded = router_.find_stranded();
   if (stranded.empty()) return;
   const int64_t earlier_ns = clock().boot_ns() - options_.cluster_failure_timeout_ms * 1'000'000;
+  const bool lacks_room =
+      std::ranges::any_of(stranded, [](Shard* one) { return copies_are_full(*one); });
   for (Session& session : sessions()) {
+    // Any client's write that waits for the log is refused if the replicas have no room for it.
+    if (lacks_room && session.block_reason() == BlockReason::kLog) session.unblock();
     if (!session.of_gateway() || session.closing()) continue;
     const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
       const bool waits = session.output.waits_for(*shard) || session.depends_on.waits_for(*shard);

@@ -99,7 +99,11 @@ class RandomMessages {
   void fill(PrepareOk& b) { b = {number(), number()}; }
   void fill(PrepareReject&) {}
   void fill(Heartbeat& b) { b = {number(), number()}; }
-  void fill(HeartbeatOk& b) { b = {number(), number(), number()}; }
+  void fill(HeartbeatOk& b) {
+    b = {number(), number(), number()};
+    b.full = b.round % 3 != 0;
+    b.stuck = b.round % 3 == 2;
+  }
   void fill(LogMatch& b) { b = {number(), log(), number()}; }
   void fill(MatchPoint& b) { b = {number(), position(), number()}; }
   void fill(Stale& b) { b = {number()}; }
@@ -260,7 +264,7 @@ class MessageText {
   void show(const PrepareOk& b) { add(b.durable, b.matched); }
   void show(const PrepareReject&) {}
   void show(const Heartbeat& b) { add(b.round, b.commit); }
-  void show(const HeartbeatOk& b) { add(b.round, b.durable, b.matched); }
+  void show(const HeartbeatOk& b) { add(b.round, b.durable, b.matched, b.full, b.stuck); }
   void show(const LogMatch& b) { add(b.round, b.log, b.answers); }
   void show(const MatchPoint& b) { add(b.round, b.at, b.asks); }
   void show(const Stale& b) { add(b.promised); }

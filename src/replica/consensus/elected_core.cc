@@ -262,7 +262,7 @@ void ElectedCore::policy_tick() {
   }
   if (leading()) {
     const int64_t since = now() - options().silent_ns;
-    if (led_since_ns() < since && !heard_from(write_quorum(), since)) {
+    if (led_since_ns() < since && !heard_quorum(GoodFor::kReads, since)) {
       resign();
       wait_for_leader();
     }

@@ -55,6 +55,8 @@ struct HeartbeatOk {
   uint64_t round = 0;
   Seq durable = 0;
   Seq matched = 0;
+  bool full = false;   // The sender's disk is full, so it can take only what adds no data.
+  bool stuck = false;  // So is its log: it confirms reads, but counts for no write.
 };
 
 // Asks where the receiver's log leaves the sender's.

@@ -141,7 +141,10 @@ void ReplicaCore::slept(int64_t ns) {
   policy_slept(excused_ns);
   ns -= kCountedOfSleepNs;
   led_since_ns_ += ns;
-  for (auto& [id, peer] : peers_) peer.heard_ns += ns;
+  for (auto& [id, peer] : peers_) {
+    peer.heard_ns += ns;
+    peer.stuck_ns += ns;
+  }
   device_wrote_ns_ = std::min(device_wrote_ns_, now_) + ns;
   for (Outstanding& each : log_writes_) each.since_ns += ns;
   for (auto& [write, save] : saves_) save.second += ns;

@@ -250,6 +250,10 @@ class ReplicaCore {
   uint64_t unwritten_bytes() const { return log_write_bytes_; }
   // The device completed a write at that time, perhaps of another shard, so it had not stalled.
   void device_wrote(int64_t at_ns) { device_wrote_ns_ = std::max(device_wrote_ns_, at_ns); }
+  // Whether its leader is to hear that the device has no room for more data.
+  void set_full(bool full) { full_ = full; }
+  // This leader has a quorum only with members whose disks are full.
+  bool copies_are_full() const { return copies_are_full_; }
   // The newest commit index that the epoch's leader has told this replica; 0: none yet.
   Seq leader_commit() const { return leader_commit_; }
   const std::vector<Member>& members() const { return members_; }
@@ -342,6 +346,8 @@ class ReplicaCore {
     int64_t round_ok_sent_ns = kNever;  // when that one was sent
     bool is_quick = false;              // It was needed for the last round that was confirmed.
     int64_t heard_ns = kNever;
+    int64_t stuck_ns = kNever;  // when it last answered as one that counts for no write
+    bool full = false;
   };
 
   // --- what the ways to lead decide ---
@@ -396,8 +402,9 @@ class ReplicaCore {
   // Nobody else could lead: whatever its device does, there is nobody to look dead for.
   bool only_voter() const { return !options_.coordinated && members_.size() == 1 && has(self()); }
   bool start_durable() const { return start_durable_; }
-  // Whether so many members, self counted, were heard from after that instant.
-  bool heard_from(uint32_t members, int64_t since_ns) const;
+  // Whether W members, self counted, that are good for that were heard from after that instant.
+  enum class GoodFor : uint8_t { kReads, kWrites, kMoreData };
+  bool heard_quorum(GoodFor use, int64_t since_ns) const;
   // What a lease that was granted to others may still last.
   int64_t lease_left_ns() const;
   int64_t leader_heard_ns() const { return leader_heard_ns_; }
@@ -468,6 +475,7 @@ class ReplicaCore {
   void begin_read_round();
   void note_quick_members(uint64_t round);
   void leader_tick();
+  void look_at_room();
   void answer_reads();
   uint64_t confirmed_round() const;
   template <typename Value>
@@ -491,6 +499,7 @@ class ReplicaCore {
   bool trusted_;
   bool whole_;
   bool stands_back_ = false;
+  bool full_ = false;
   const Epoch started_epoch_;  // promised before the start
   uint64_t trust_asks_ = 0;    // names this start, if the end of the log could not be proven
   Seq trust_from_ = 0;  // with everything up to here from a leader, the end of the log is proven
@@ -528,6 +537,7 @@ class ReplicaCore {
   int64_t beat_ns_ = 0;
   int64_t led_since_ns_ = 0;
   bool lease_renounced_ = false;
+  bool copies_are_full_ = false;
   std::deque<Read> reads_;  // in order of their rounds
   std::optional<HandOver> handover_;
   int64_t handover_since_ns_ = 0;

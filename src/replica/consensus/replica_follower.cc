@@ -135,9 +135,12 @@ void ReplicaCore::on(const Message& message, const Heartbeat& heartbeat) {
   leader_commit_ = std::max(leader_commit_, heartbeat.commit);
   const Seq known = mutant(Mutant::kCommitUnmatched) ? last().seq : matched_;
   commit_to(std::min(heartbeat.commit, known));
-  if (!promise_durable() || disk_stalled(now_)) return;  // no copy can be counted on: look dead
+  // No copy can be counted on if the device stalls, so this replica looks dead. A full device may
+  // stay so for long, and reads should go on meanwhile.
+  const bool stuck = disk_stalled(now_);
+  if (!promise_durable() || (stuck && !full_)) return;
   granted_ns_ = now_;
-  send(message.from, HeartbeatOk{heartbeat.round, acknowledged(), matched_});
+  send(message.from, HeartbeatOk{heartbeat.round, acknowledged(), matched_, full_, stuck});
   // Only a LogMatch restores trust, and a leader that sees no entry missing sends none unasked.
   if (!trusted_ && trust_from_ == 0) send(message.from, PrepareReject{});
 }

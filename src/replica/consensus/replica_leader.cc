@@ -79,6 +79,7 @@ void ReplicaCore::stop_leading() {
   active_ = false;
   handover_.reset();
   awaited_round_ = 0;
+  copies_are_full_ = false;
   for (const Read& read : reads_) act(ReadReady{read.token, false});
   reads_.clear();
 }
@@ -300,7 +301,8 @@ void ReplicaCore::note_quick_members(uint64_t round) {
 
 void ReplicaCore::on(const Message& message, const HeartbeatOk& ok) {
   Peer& peer = peers_[message.from];
-  peer.heard_ns = now_;
+  (ok.stuck ? peer.stuck_ns : peer.heard_ns) = now_;
+  if (std::exchange(peer.full, ok.full) != ok.full) look_at_room();
   peer_has(peer, ok.durable, ok.matched);
   if (ok.round > peer.round_ok && ok.round <= round_) {
     peer.round_ok = ok.round;
@@ -333,6 +335,7 @@ void ReplicaCore::look_for_loss(const Member& id, Peer& peer, Seq matched) {
 }
 
 void ReplicaCore::leader_tick() {
+  look_at_room();
   if (handover_ && now_ - handover_since_ns_ > options_.handover_ns) handover_.reset();
   if (disk_stalled(now_) && !mutant(Mutant::kBeatWithStalledDisk)) return;  // look dead (I18)
   for (auto& [id, peer] : peers_) {
@@ -355,12 +358,19 @@ std::vector<PeerStatus> ReplicaCore::peer_status() const {
   return all;
 }
 
-bool ReplicaCore::heard_from(uint32_t members, int64_t since_ns) const {
+bool ReplicaCore::heard_quorum(GoodFor use, int64_t since_ns) const {
   uint32_t heard = has(self()) ? 1 : 0;
   for (const auto& [id, peer] : peers_) {
-    if (has(id) && peer.heard_ns > since_ns) ++heard;
+    if (!has(id) || (use == GoodFor::kMoreData && peer.full)) continue;
+    if (peer.heard_ns > since_ns || (use == GoodFor::kReads && peer.stuck_ns > since_ns)) ++heard;
   }
-  return heard >= members;
+  return heard >= write_quorum_;
+}
+
+void ReplicaCore::look_at_room() {
+  const int64_t since = now_ - options_.quorum_lost_ns;
+  copies_are_full_ =
+      !heard_quorum(GoodFor::kMoreData, since) && heard_quorum(GoodFor::kReads, since);
 }
 
 bool ReplicaCore::nearly_caught_up(const Member& member) const {
@@ -377,7 +387,7 @@ bool ReplicaCore::accepting(int64_t now_ns) const {
   if (only_voter()) return true;
   if (disk_stalled(now_ns)) return false;
   const int64_t since = awake(now_ns) - options_.quorum_lost_ns;
-  return led_since_ns_ > since || heard_from(write_quorum_, since);
+  return led_since_ns_ > since || heard_quorum(GoodFor::kWrites, since);
 }
 
 // A leader that is its own quorum has a lease that rests on no clock.

@@ -61,7 +61,10 @@ void MoveTarget::receive(const Pulled& chunk) {
 
 // The names of a large hash or set come in the source's order, so each changes another page here.
 bool MoveTarget::may_apply(const Pulled& chunk) {
-  if (shard_.wants_pause() || shard_.indexes_behind || shard_.engine().out_of_space()) return false;
+  if (shard_.wants_pause() || shard_.indexes_behind || shard_.engine().out_of_space() ||
+      copies_are_full(shard_)) {
+    return false;
+  }
   const PartStore& parts = shard_.keyspace().parts();
   if (!parts.has_room(4 * parts.changed_page_bytes())) {
     shard_.checkpoint().start();

@@ -43,7 +43,6 @@ void fields(Fields& io, LogSummary& log) {
 
 void fields(Fields& io, PrepareOk& m) { io.numbers(m.durable, m.matched); }
 void fields(Fields& io, Heartbeat& m) { io.numbers(m.round, m.commit); }
-void fields(Fields& io, HeartbeatOk& m) { io.numbers(m.round, m.durable, m.matched); }
 void fields(Fields& io, Stale& m) { io.number(m.promised); }
 void fields(Fields& io, Form& m) { fields(io, m.view); }
 void fields(Fields& io, Activate& m) { fields(io, m.view); }
@@ -66,6 +65,13 @@ void fields(Fields& io, LogMatch& m) {
 void fields(Fields& io, MatchPoint& m) {
   io.numbers(m.round, m.asks);
   fields(io, m.at);
+}
+
+void fields(Fields& io, HeartbeatOk& m) {
+  io.numbers(m.round, m.durable, m.matched);
+  if (!io.goes_on(m.full)) return;
+  io.flags({&m.full, &m.stuck});
+  io.require(m.full);
 }
 
 void fields(Fields& io, FenceOk& m) {

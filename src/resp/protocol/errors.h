@@ -66,6 +66,9 @@ inline constexpr std::string_view kLogFailed =
 inline constexpr std::string_view kDeviceFull =
     "MISCONF The device of data.dir is full: commands that add data are refused until there is "
     "room. Free some space, or delete keys.";
+inline constexpr std::string_view kCopiesFull =
+    "MISCONF The disks of the replicas are full: writes are refused until there is room. Free some "
+    "space on the nodes that 'holdfast status' names.";
 
 inline constexpr std::string_view kStoreRemoved =
     "MISCONF The files of data.dir were removed or moved while the server uses them: commands that "

@@ -90,6 +90,10 @@ bool Session::may_wait_for_readers() const {
   const uint32_t flags = effective_flags(command);
   if (may_write(flags)) {
     full_log_ = server_.admission().full_log(id(), route, (flags & kDenyOom) != 0);
+    // The log has no prospect of room then, and the request is about to be refused.
+    const bool is_hopeless =
+        full_log_ != nullptr && copies_are_full(*full_log_) && !full_log_->accepts_writes();
+    if (is_hopeless) return BlockReason::kNone;
     if (full_log_ != nullptr) return BlockReason::kLog;
   }
   // A request that has had its turn, and has then read its values, does not line up again.
