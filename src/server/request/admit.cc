@@ -127,7 +127,7 @@ bool Session::needs_newest() const {
   if (route.shard == nullptr || route.shard->serves() || !needs_newest()) return false;
   return command.suits_replicas && !route.spans && !route.crosses_slots && !in_multi &&
          request.stage == NodeRequest::Stage::kNew && request.came_ns >= redirects_until_ns_ &&
-         route.shard->shows_committed();
+         route.shard->shows_committed() && !server_.source().refuses_stale_data();
 }
 
 bool Session::waits_for_read_index(const Command& command, const Route& route, size_t end) {

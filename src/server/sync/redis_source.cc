@@ -100,6 +100,13 @@ bool RedisSource::has_part_of_copy() const {
   return host_.shards.only() != nullptr && logged().partial();
 }
 
+bool RedisSource::refuses_stale_data() const {
+  const auto& settings = host_.options.redis_settings;
+  const auto said = settings.find("replica-serve-stale-data");
+  return said != settings.end() && said->second == "no" && host_.shards.only() != nullptr &&
+         logged().any();
+}
+
 bool RedisSource::syncs() const {
   return copies() || (client() != nullptr && stream_->state != State::kGreets && !connected());
 }
@@ -559,8 +566,7 @@ std::string RedisSource::refusal(const SourceStream* from, const Command& comman
   if ((flags & kWrite) != 0) return std::string(errors::kFollows);
   const bool shows_data = (flags & (kReadonly | kNoMandatoryKeys)) != 0 ||
                           (!command.has(kLoading) && !command.has(kStale));
-  if (shows_data && !connected() &&
-      redis_setting_text("replica-serve-stale-data", host_.options) == "no") {
+  if (shows_data && !connected() && refuses_stale_data()) {
     return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.";
   }
   if (copies() && !command.has(kLoading) && !command.has(kStale)) {

@@ -62,6 +62,8 @@ class RedisSource {
   bool copies() const { return follows() && stream_->at.partial(); }
   // The log says so, also at a member of the group that is not its primary.
   bool has_part_of_copy() const;
+  // Reads must fail while the source is gone. Of a group, only the primary knows when that is.
+  bool refuses_stale_data() const;
   // A copy is on its way, whether or not the old data is still here.
   bool syncs() const;
   // The whole of that copy is on this server's disk, and needs only to be loaded.

@@ -1,6 +1,7 @@
 """A setting of Redis that guards something is obeyed or refused, and never ignored."""
 from fixtures.following import follow, replication
-from fixtures.harness import Server, check, check_equal, main, wait_for
+from fixtures.group import Group
+from fixtures.harness import Client, Server, check, check_equal, main, wait_for
 
 
 def test_a_follower_without_its_source_serves_no_stale_data(tmp_path):
@@ -26,6 +27,20 @@ def test_a_follower_without_its_source_serves_no_stale_data(tmp_path):
             check(c.error("GET", "k").startswith("MASTERDOWN"), "after a restart")
             c("REPLICAOF", "NO", "ONE")
             check_equal(c("GET", "k"), b"v")
+
+
+def test_a_group_serves_no_stale_data_at_its_read_ports():
+    with Server() as source, Group(sentinels=True) as group, Client(group.gateways[1]) as c:
+        source.client()("SET", "k", "v")
+        c("CONFIG", "SET", "replica-serve-stale-data", "no")
+        c("REPLICAOF", "127.0.0.1", source.port)
+        readers = [Client(port) for port in group.read_ports.values()]
+        for reader in readers:
+            wait_for("the copy", lambda r=reader: r("GET", "k") == b"v")
+        source.kill()
+        wait_for("the loss", lambda: "MASTERDOWN" in str(c.pipeline([["GET", "k"]])))
+        for reader in readers:
+            check(reader.error("GET", "k").startswith("MASTERDOWN"), "a read port")
 
 
 def test_debug_can_be_switched_off(tmp_path):
