@@ -70,7 +70,9 @@ void fields(Fields& io, MatchPoint& m) {
 void fields(Fields& io, HeartbeatOk& m) {
   io.numbers(m.round, m.durable, m.matched);
   if (!io.goes_on(m.full)) return;
-  io.flags({&m.full, &m.stuck});
+  // With two bytes, neither one too many nor one too few makes another valid message.
+  io.flags({&m.full});
+  io.flags({&m.stuck});
   io.require(m.full);
 }
 
