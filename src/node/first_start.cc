@@ -120,10 +120,11 @@ std::string greeting(const Options& options, std::span<const Address> addresses)
   std::string text = fmt::format("\nHoldfast is serving on {}.\n  Connect:    {}\n",
                                  first.is_unix() ? first.path : first.to_string(), connect);
   if (options.http_port != 0) {
-    text += fmt::format(
-        "  Dashboard:  http://{}/{}\n",
-        local_address_of(options.http_bind, options.http_port).to_string(),
-        options.dashboard_password().empty() ? "" : " (any user name, with the password)");
+    text += fmt::format("  Dashboard:  http://{}/{}\n",
+                        local_address_of(options.http_bind, options.http_port).to_string(),
+                        options.http_password.empty() && options.resp_password.empty()
+                            ? ""
+                            : " (any user name, with the password)");
   }
   if (options.mode != Mode::kGateway && options.engine_type != EngineType::kMem) {
     std::error_code error;

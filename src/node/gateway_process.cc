@@ -76,12 +76,11 @@ Status GatewayProcess::start() {
 
 Status GatewayProcess::open_http() {
   auto opened = holdfast::open_http(
-      system_, options_,
+      system_, gateway_->front(),
       {.why_not_ready = [this] { return gateway_->why_not_ready(); },
        .add_metrics = [this](MetricSheet& sheet) { gateway_->add_metrics(sheet); }});
   if (opened.ok()) http_ = std::move(opened.value());
   if (http_ == nullptr) return opened.status();
-  http_->accepts = std::bind_front(&Access::opens_dashboard, &gateway_->front().access());
   dashboard_.open(*http_);
   return opened.status();
 }

@@ -348,10 +348,9 @@ Status Node::open_http() {
       if (system_.gateway != nullptr) system_.gateway->add_own_section(sheet);
     });
   };
-  auto opened = holdfast::open_http(system_, options_, std::move(pages));
+  auto opened = holdfast::open_http(system_, server_->front(), std::move(pages));
   if (opened.ok()) http_ = std::move(opened.value());
   if (http_ == nullptr) return opened.status();
-  http_->accepts = std::bind_front(&Access::opens_dashboard, &server_->front().access());
   dashboard_->open(*http_);
   return opened.status();
 }

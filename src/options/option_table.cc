@@ -597,8 +597,8 @@ const OptionSpec kTable[] = {
     {hosts(&O::http_bind), "http.bind", "", "", kAtStart, "Addresses on which http.port listens."},
     {secret(&O::http_password), "http.password", "", "", kRuntime,
      "Password for http.port, valid with any user name. /live and /ready never ask for it. Empty: "
-     "no password. If there is no configuration file and http.port is not set, the default is "
-     "resp.password. Make the configuration file readable only by its owner."},
+     "the port admits only those who could connect to resp.port and log in as the user default. "
+     "Make the configuration file readable only by its owner."},
     {choice(&O::http_console, kConsoleWords), "http.console", "", "", kRuntime,
      "Who may log in to the dashboard's keys and console. local: browsers on this machine. remote: "
      "also those elsewhere, as a user that has a password, and only where resp.bind, "

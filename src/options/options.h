@@ -178,8 +178,7 @@ struct Options {
   std::vector<std::string> nbd_bind = {"127.0.0.1"};
   uint16_t http_port = 0;  // 0: none
   std::vector<std::string> http_bind = {"127.0.0.1"};
-  std::string http_password;          // empty: none is asked for, unless:
-  bool http_shares_password = false;  // an empty http_password stands for resp_password
+  std::string http_password;  // empty: the port admits whom resp.port admits as "default"
   ConsoleAccess http_console = ConsoleAccess::kLocal;
   std::vector<std::string> http_hosts;
 
@@ -223,9 +222,6 @@ struct Options {
 
   uint64_t memory_limit_or_default() const {
     return memory_limit > 0 ? memory_limit : default_memory_limit;
-  }
-  const std::string& dashboard_password() const {
-    return http_shares_password && http_password.empty() ? resp_password : http_password;
   }
 };
 

@@ -26,8 +26,9 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# A secret with the keys `password` (for clients) and `link-secret` (between the pods).
-# While you change them, `previous-password` and `previous-link-secret` have the old ones.
+# A secret with the keys `password` (for clients), `link-secret` (between the pods) and
+# `http-password` (for the dashboard and Prometheus, which otherwise need `password`).
+# While you change the first two, `previous-password` and `previous-link-secret` have the old ones.
 # Empty: the chart makes one and keeps it. Tools that use `helm template`, such as Argo CD, would
 # make a new one each time, so they need this value.
 existingSecret: ""

@@ -17,7 +17,6 @@ namespace {
 
 constexpr int64_t kLookMs = 1000;    // how exactly times are kept
 constexpr int64_t kLingerMs = 2000;  // for who was refused
-constexpr std::string_view kNeedsPassword = "http.password is asked for, with any user name";
 
 std::string_view reason_of(int status) {
   constexpr std::pair<int, std::string_view> kReasons[] = {
@@ -110,7 +109,7 @@ class HttpServer::Connection final : public ConnHandler {
     if (parsed.status != 200) return refuse(parsed.status, parsed.why);
     parsed.request.encrypted = conn_->encrypted();
     if (parsed.request.post) return act(parsed);
-    const HttpAnswer answer = server_.answer(parsed.request);
+    const HttpAnswer answer = server_.answer(parsed.request, *conn_);
     write(answer, parsed.request.head, parsed.keep_alive);
     input_.erase(0, parsed.bytes);
     send();
@@ -179,8 +178,8 @@ class HttpServer::Connection final : public ConnHandler {
   Lifetime lifetime_;
 };
 
-HttpServer::HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password)
-    : reactor_(reactor), net_(net), password_(std::move(password)) {}
+HttpServer::HttpServer(Reactor& reactor, Net& net, Guard guard)
+    : reactor_(reactor), net_(net), guard_(std::move(guard)) {}
 
 HttpServer::~HttpServer() { reactor_.cancel(timer_); }
 
@@ -213,20 +212,12 @@ void HttpServer::look_at_times() {
   timer_ = connections_.empty() ? 0 : reactor_.run_after(kLookMs, [this] { look_at_times(); });
 }
 
-bool HttpServer::has_password(const HttpRequest& request) const {
-  const std::string password = password_();
-  if (password.empty()) return true;
-  if (!accepts) return http_password_is(request.authorization, password);
-  const std::optional<std::string> given = http_password_in(request.authorization);
-  return given && accepts(*given);
-}
-
 void HttpServer::act(const HttpRequest& request, const Conn& conn, Reply reply) {
-  if (!has_password(request)) return reply(refusal(401, kNeedsPassword));
+  if (const auto no = guard_(request, conn)) return reply(refusal(no->status, no->why));
   actions_.find(request.path)->second(request, conn, std::move(reply));
 }
 
-HttpAnswer HttpServer::answer(const HttpRequest& request) {
+HttpAnswer HttpServer::answer(const HttpRequest& request, const Conn& conn) {
   const auto path = paths_.find(request.path);
   if (path == paths_.end()) {
     std::string text = "there is nothing at this path; there is:";
@@ -234,8 +225,8 @@ HttpAnswer HttpServer::answer(const HttpRequest& request) {
     return refusal(404, text);
   }
   Path& found = path->second;
-  if (found.access != HttpAccess::kOpen && !has_password(request)) {
-    return refusal(401, kNeedsPassword);
+  if (found.access == HttpAccess::kGuarded) {
+    if (const auto no = guard_(request, conn)) return refusal(no->status, no->why);
   }
   const int64_t now_ns = reactor_.clock().mono_ns();
   const bool fresh = found.last_ns != 0 && now_ns - found.last_ns < kKeptMs * kNsPerMs;

@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,7 +30,7 @@ namespace holdfast {
 struct HttpRequest {
   std::string_view path;           // "/metrics"
   std::string_view query;          // behind the question mark, as it came
-  std::string_view authorization;  // that header; HttpServer has checked it
+  std::string_view authorization;  // that header
   bool head = false;               // only the headers of the answer are sent
   bool post = false;
   bool forwarded = false;                   // a proxy says that it has passed the request on
@@ -45,7 +46,12 @@ struct HttpAnswer {
   std::string headers = {};  // further ones: whole lines, each with its \r\n
 };
 
-enum class HttpAccess : uint8_t { kPassword, kOpen };
+struct HttpRefusal {
+  int status = 401;
+  std::string why;
+};
+
+enum class HttpAccess : uint8_t { kGuarded, kOpen };
 
 class HttpServer {
  public:
@@ -53,6 +59,7 @@ class HttpServer {
   // A reply is called once, at any time. If the client has left by then, nothing happens.
   using Reply = std::function<void(const HttpAnswer&)>;
   using Action = std::function<void(const HttpRequest&, const Conn&, Reply)>;
+  using Guard = std::function<std::optional<HttpRefusal>(const HttpRequest&, const Conn&)>;
 
   static constexpr size_t kMostConnections = 64;
   static constexpr size_t kMostRequestBytes = 64 << 10;  // a proxy passes its site's cookies on
@@ -61,19 +68,16 @@ class HttpServer {
   static constexpr int64_t kKeptMs = 100;
   static constexpr int64_t kIdleMs = 75'000;  // a Prometheus that asks each minute stays connected
 
-  // `password` is called for each request; empty: none is asked for. Any user name goes with it.
-  HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password);
+  // The guard judges each request for a path that is not kOpen.
+  HttpServer(Reactor& reactor, Net& net, Guard guard);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // If it is set, it judges the password of a request in place of the comparison with `password`.
-  std::function<bool(std::string_view given)> accepts;
-
   // Who asks for a path that was not given is told all of them. Health is kOpen: probes of service
   // managers and balancers seldom have a password.
-  void on(std::string path, Answer answer, HttpAccess access = HttpAccess::kPassword);
-  // The path takes only POST, and asks for the password. Its answers are never shared.
+  void on(std::string path, Answer answer, HttpAccess access = HttpAccess::kGuarded);
+  // The path takes only POST, and is guarded. Its answers are never shared.
   void on_post(std::string path, Action action) { actions_[std::move(path)] = std::move(action); }
   Status listen(const std::vector<std::string>& hosts, uint16_t port);  // see Listening::add()
   std::vector<Address> addresses() const { return listening_.addresses(); }
@@ -93,13 +97,12 @@ class HttpServer {
   void accept(std::unique_ptr<Conn> conn);
   void forget(const Connection& connection);
   void look_at_times();
-  bool has_password(const HttpRequest& request) const;
-  HttpAnswer answer(const HttpRequest& request);
+  HttpAnswer answer(const HttpRequest& request, const Conn& conn);
   void act(const HttpRequest& request, const Conn& conn, Reply reply);
 
   Reactor& reactor_;
   Net& net_;
-  const std::function<std::string()> password_;
+  const Guard guard_;
   std::map<std::string, Path, std::less<>> paths_;
   std::map<std::string, Action, std::less<>> actions_;
   Listening listening_;

@@ -57,7 +57,7 @@ void override_with(std::string_view text, ConfigDraft* draft) {
   if (!status.ok()) draft->error(where + ": " + status.message());
 }
 
-// A server without a file has a dashboard, behind the server's own password if there is one.
+// A server without a file has a dashboard.
 void add_default_dashboard(ConfigDraft* draft) {
   constexpr int kPortsAbove = 3000;
   Options& options = draft->options();
@@ -65,28 +65,6 @@ void add_default_dashboard(ConfigDraft* draft) {
   if (draft->is_set("http.port") || options.http_bind.empty()) return;
   if (options.resp_port == 0 || port > UINT16_MAX) return;
   options.http_port = static_cast<uint16_t>(port);
-  options.http_shares_password = !draft->is_set("http.password");
-}
-
-bool is_loopback(std::string_view host) {
-  if (host.starts_with('-')) host.remove_prefix(1);
-  return host == "localhost" || Address::tcp(std::string(host), 0).is_loopback();
-}
-
-// These are warnings, not errors, because Prometheus may be scraping the port without a password.
-void warn_of_open_dashboard(ConfigDraft* draft) {
-  const Options& options = draft->options();
-  if (options.http_port == 0 || !options.dashboard_password().empty()) return;
-  const bool clients_log_in =
-      !options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty();
-  if (!std::ranges::all_of(options.http_bind, is_loopback)) {
-    draft->warn(
-        "the dashboard and /metrics are open to anyone who can reach http.port; set http.password");
-  } else if (clients_log_in && !draft->is_set("http.password")) {
-    draft->warn(
-        "clients need a password, but the dashboard and /metrics are open to all users of this "
-        "machine; set http.password, or set it to \"\" if that is intended");
-  }
 }
 
 void warn_of_users(ConfigDraft* draft) {
@@ -190,7 +168,6 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
   }
   check_together(&draft);
   if (name == kNoFile && text.empty()) add_default_dashboard(&draft);
-  warn_of_open_dashboard(&draft);
   draft.warn_of_variables();
   warn_of_users(&draft);
   if (log != nullptr) *log = draft.options().log;

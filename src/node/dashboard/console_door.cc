@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "node/dashboard/http_port.h"
 #include "node/machine/machine_node.h"
 #include "replica/replica.h"
 #include "server/cluster_admin.h"
@@ -16,15 +17,8 @@ bool ConsoleDoor::forwards() const {
 }
 
 ClientDoor ConsoleDoor::facts() const {
-  const Acl& acl = server_.front().access().acl();
-  ClientDoor door{{}, !acl.default_user().no_password(), forwards()};
-  if (system_.machine != nullptr) {
-    door.hosts = system_.machine->common.resp_bind;  // its coordinator listens on loopback only
-    return door;
-  }
-  for (const Address& address : server_.addresses()) {
-    if (!address.is_unix()) door.hosts.push_back(address.host);
-  }
+  ClientDoor door = client_door(system_, server_.front());
+  door.forwards = forwards();
   return door;
 }
 

@@ -16,6 +16,8 @@
 namespace holdfast {
 namespace {
 
+constexpr std::string_view kNeedHttps = "need TLS on this server: open the page with https://";
+
 // The name in a Host header, without its port and brackets.
 std::string name_in_host(std::string_view host) {
   const Result<Address> with_port = Address::parse(host);
@@ -56,6 +58,22 @@ bool listens_for(std::string host, const Visitor& visitor, bool local) {
   if (visitor.local.is_loopback()) return !names_loopback(host);
   if (listens_everywhere(host)) return host.starts_with(':') == is_ipv6(visitor.local.host);
   return host == visitor.local.host;
+}
+
+// Why the server would refuse a client in the visitor's place, as the rest of a sentence; empty if
+// it would not. A client that `is_here` can connect to each address of this machine, though it does
+// not count as local at all of them.
+std::string_view why_no_client(const Visitor& visitor, bool local, bool is_here,
+                               const Options& options, const ClientDoor& door) {
+  const bool listens = std::ranges::any_of(
+      door.hosts, [&](const std::string& one) { return listens_for(one, visitor, local); });
+  if (is_here ? door.hosts.empty() : !listens) {
+    return "are closed at this address, because resp.bind admits no clients there";
+  }
+  if (options.resp_protected_mode && !door.default_has_password && !(local && listens)) {
+    return "are closed by protected mode: set resp.password";
+  }
+  return options.resp_plain || visitor.encrypted ? std::string_view() : kNeedHttps;
 }
 
 constexpr std::string_view kStreams = "it sends messages without end; use holdfast cli";
@@ -115,8 +133,15 @@ bool is_local(const HttpRequest& request, const Visitor& visitor) {
 // A browser always sends a Host. A foreign page can claim to be a proxy, so that counts for
 // nothing.
 bool may_see_key_names(const HttpRequest& request, const Options& options) {
-  return !options.dashboard_password().empty() || request.host.empty() ||
-         is_own_host(request, options);
+  return !options.http_password.empty() || request.host.empty() || is_own_host(request, options);
+}
+
+std::string why_overview_closed(const Visitor& visitor, const Options& options,
+                                const ClientDoor& door) {
+  const bool local = visitor.peer.is_loopback();
+  const std::string_view why = why_no_client(visitor, local, local, options, door);
+  if (why.empty()) return {};
+  return fmt::format("the dashboard and /metrics {}. To open them alone, set http.password", why);
 }
 
 std::string why_closed(const HttpRequest& request, const Visitor& visitor, const Options& options,
@@ -136,23 +161,14 @@ std::string why_closed(const HttpRequest& request, const Visitor& visitor, const
     return "keys and console are open only to browsers on the server's machine: use an SSH "
            "tunnel, or set http.console to remote";
   }
-  const bool listens = std::ranges::any_of(
-      door.hosts, [&](const std::string& one) { return listens_for(one, visitor, local); });
-  // A client on this machine can connect to each of its addresses, though not as a local one. A
-  // proxy that runs here is such a client.
+  // A proxy that runs on this machine is a client on this machine.
   const bool is_here = local || (request.forwarded && visitor.peer.is_loopback());
-  if (is_here ? door.hosts.empty() : !listens) {
-    return "keys and console are closed at this address, because resp.bind admits no clients there";
-  }
-  if (options.resp_protected_mode && !door.default_has_password && !(local && listens)) {
-    return "keys and console are closed by protected mode: set resp.password";
-  }
+  std::string_view why = why_no_client(visitor, local, is_here, options, door);
   // Over encrypted links, nodes see this node's certificate and not the visitor's.
-  const bool needs_tls = !options.resp_plain || (door.forwards && options.tls.links != Demand::kNo);
-  if (needs_tls && !visitor.encrypted) {
-    return "keys and console need TLS on this server: open the page with https://";
+  if (why.empty() && door.forwards && options.tls.links != Demand::kNo && !visitor.encrypted) {
+    why = kNeedHttps;
   }
-  return {};
+  return why.empty() ? std::string() : fmt::format("keys and console {}", why);
 }
 
 Result<std::vector<ConsoleWords>> parse_console_body(std::string_view body) {

@@ -1,4 +1,4 @@
-// What the dashboard's keys and console admit: which browsers, and which commands. Pure.
+// What the dashboard admits: which visitors, and which commands in its console. Pure.
 #pragma once
 
 #include <cstdint>
@@ -30,6 +30,10 @@ bool is_local(const HttpRequest& request, const Visitor& visitor);
 // Whether the overview may name keys. False if the request could be from a foreign site that has
 // pointed its own name at this server.
 bool may_see_key_names(const HttpRequest& request, const Options& options);
+// Why a visitor may not see the overview and /metrics if there is no http.password; empty if the
+// server would admit a client from there.
+std::string why_overview_closed(const Visitor& visitor, const Options& options,
+                                const ClientDoor& door);
 // Why the request may not log in or run commands; empty if it may.
 std::string why_closed(const HttpRequest& request, const Visitor& visitor, const Options& options,
                        const ClientDoor& door);

@@ -74,7 +74,8 @@ Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNe
     return known_status(server, figures);
   };
   hooks.names_keys = [&server](const HttpRequest& request) {
-    return may_see_key_names(request, server.options());
+    return !server.front().access().acl().default_is_open() ||
+           may_see_key_names(request, server.options());
   };
   hooks.from_init = is_from_init(server.options().data_dir);
   return hooks;

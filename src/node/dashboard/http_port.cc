@@ -1,18 +1,57 @@
 // See http_port.h.
 #include "node/dashboard/http_port.h"
 
+#include <functional>
+#include <optional>
 #include <utility>
 
 #include "base/log.h"
+#include "base/net/http_parser.h"
 #include "node/first_start.h"
 #include "node/machine/machine_node.h"
 
 namespace holdfast {
-Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
+namespace {
+
+std::optional<HttpRefusal> guard_http(const NodeSystem& system, const Front& front,
+                                      const HttpRequest& request, const Conn& conn) {
+  const Options& options = front.clients().options();
+  if (!options.http_password.empty()) {
+    if (http_password_is(request.authorization, options.http_password)) return std::nullopt;
+    return HttpRefusal{401, "http.password is asked for, with any user name"};
+  }
+  if (request.post) return std::nullopt;  // The console's requests carry a login of their own.
+  std::string closed = why_overview_closed({conn.peer(), conn.local(), conn.encrypted()}, options,
+                                           client_door(system, front));
+  if (!closed.empty()) return HttpRefusal{403, std::move(closed)};
+  if (front.access().opens_dashboard(http_password_in(request.authorization).value_or(""))) {
+    return std::nullopt;
+  }
+  return HttpRefusal{401,
+                     "the password of the user default is asked for, with any user name. If that "
+                     "user is off or may not run SLOWLOG GET, set http.password"};
+}
+
+}  // namespace
+
+ClientDoor client_door(const NodeSystem& system, const Front& front) {
+  ClientDoor door{{}, !front.access().acl().default_user().no_password(), false};
+  if (system.machine != nullptr) {
+    door.hosts = system.machine->common.resp_bind;  // Its coordinator listens on loopback only.
+    return door;
+  }
+  for (const Address& address : front.clients().addresses()) {
+    if (!address.is_unix()) door.hosts.push_back(address.host);
+  }
+  return door;
+}
+
+Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Front& front,
                                               HttpPages pages) {
+  const Options& options = front.clients().options();
   if (options.http_port == 0) return std::unique_ptr<HttpServer>();
-  auto server = std::make_unique<HttpServer>(system.reactor, system.net,
-                                             [&options] { return options.dashboard_password(); });
+  auto server = std::make_unique<HttpServer>(
+      system.reactor, system.net, std::bind_front(guard_http, std::cref(system), std::cref(front)));
   const auto live = [](const HttpRequest&) { return HttpAnswer{.body = "alive\n"}; };
   const auto ready = [why_not = pages.why_not_ready, machine = system.machine](const HttpRequest&) {
     std::string why = why_not();

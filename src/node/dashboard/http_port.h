@@ -6,8 +6,9 @@
 #include <string>
 
 #include "base/net/http.h"
+#include "node/dashboard/console_rules.h"
 #include "node/node_system.h"
-#include "options/options.h"
+#include "resp/front.h"
 #include "server/metrics/metrics.h"
 
 namespace holdfast {
@@ -17,8 +18,12 @@ struct HttpPages {
   std::function<void(MetricSheet&)> add_metrics;
 };
 
-// Null: http.port is 0. `options` outlive the server.
-Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
+// Returns what decides whom `front` admits as a client.
+ClientDoor client_door(const NodeSystem& system, const Front& front);
+
+// Without http.password, the port admits only those whom `front` would admit as the user "default".
+// Null: http.port is 0. Both references outlive the server.
+Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Front& front,
                                               HttpPages pages);
 
 }  // namespace holdfast

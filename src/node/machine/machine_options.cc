@@ -52,8 +52,6 @@ Status choose_gateway_user(Options* options) {
   Acl acl(all_commands());
   acl.set_all_channels_by_default(options->resp_acl_all_channels);
   if (const Status loaded = load_users_into(acl, *options); !loaded.ok()) return loaded;
-  options->http_password = options->dashboard_password();  // resp.password may change below
-  if (options->http_password.empty()) options->http_shares_password = false;
   const AclUser* user = &acl.default_user();
   if (user->enabled()) {
     options->gateway_user = options->gateway_password = "";

@@ -2,6 +2,7 @@
 #include "resp/acl/access.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -163,13 +164,10 @@ AclUser* Access::user_with(std::string_view name, std::string_view password) con
 }
 
 bool Access::opens_dashboard(std::string_view password) const {
-  const bool is_own = equal_in_constant_time(password, options_.dashboard_password());
-  const bool shares = options_.http_shares_password &&
-                      options_.dashboard_password() == options_.resp_password &&
-                      shared_.users.contains("default");
-  if (!shares) return is_own;
-  if (is_own && revoked_hashes(shared_, "default").empty()) return true;
-  return !acl_.default_user().no_password() && user_with("default", password) != nullptr;
+  const AclUser* user = user_with("default", password);
+  if (user == nullptr) return false;
+  constexpr std::array<std::string_view, 2> kWords = {"SLOWLOG", "GET"};
+  return user->check(*clients_.commands().find(kWords[0])->called(kWords), kWords).allowed();
 }
 
 // Every copy of data.dir has the key, so it must not open the server to other machines.

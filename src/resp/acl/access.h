@@ -36,7 +36,8 @@ class Access {
   Logins& logins() { return logins_; }
   // The password with which a gateway logs in as itself, to prove cluster.secret.
   static std::string password_of_gateway(std::string_view secret);
-  // A dashboard that shares resp.password follows the user "default" through a rotation.
+  // Whether the password logs in the user "default", and that user may read the slow log, whose
+  // keys the dashboard shows.
   bool opens_dashboard(std::string_view password) const;
   // Reads the ACL file, if one is configured. Before listen().
   Status load_users();

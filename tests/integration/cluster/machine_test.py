@@ -224,7 +224,7 @@ def test_damaged_data_stops_the_server():
 
 def test_it_is_one_server_to_its_operator():
     with base_port() as http, \
-            machine(3, f"http.port={http}", "resp.password=word", "http.password=",
+            machine(3, f"http.port={http}", "resp.password=word",
                     "memory.limit=400mb") as server, server.client() as client:
         client("AUTH", "word")
         fill(client)
@@ -253,9 +253,9 @@ def test_it_is_one_server_to_its_operator():
                   "redis_cluster_slots_ok": "16384", "holdfast_coordinator_leads": "1",
                   "redis_process_id": str(server.process.pid)}
         wait_for("the sums at /metrics", lambda: check_equal(
-            {name: value for name, value in samples(http).items() if name in wanted},
+            {name: value for name, value in samples(http, "word").items() if name in wanted},
             wanted) is None)
-        about, = [name for name in samples(http) if name.startswith("redis_instance_info")]
+        about, = [name for name in samples(http, "word") if name.startswith("redis_instance_info")]
         check(f'tcp_port="{server.port}"' in about, about)
 
         client("ACL", "SETUSER", "app", "on", "nopass", "+@all", "-@admin")

@@ -3,8 +3,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main
-from fixtures.http_port import get
+from fixtures.harness import BINARY, Server, check, check_equal, main
 
 
 def checked(text, *sets):
@@ -57,21 +56,6 @@ def test_shared_settings_are_shown_and_win():
         line, = [each for each in said.splitlines() if each.startswith("memory.policy:")]
         check("allkeys-lru" in line and "# shared, wins over /" in line, line)
         check("#   user app\n" in said and "birth" not in said, said)
-
-
-def test_an_open_dashboard_is_named():
-    for text, *sets in (["http: {port: 9000, bind: 0.0.0.0}\nresp.password: x\n"],
-                        ["http: {port: 9000, bind: '-::*'}\n"], [None, "http.bind=*"],
-                        [None, "resp.password=x", "http.port=9000"]):
-        check("set http.password" in warnings(text, *sets), f"no warning for {text} {sets}")
-    for sets in (["resp.password=x", "http.bind=*"], ["http.port=9000"],
-                 ["http.port=9000", "http.bind=*", "http.password=y"],
-                 ["resp.password=x", "http.port=9000", "http.password="]):
-        check_equal(warnings(None, *sets), "", sets)
-    port, = free_ports(1)
-    with Server("resp.password=x", f"http.port={port}") as server:
-        check_equal(server.log().count("set http.password"), 1, server.log())
-        check_equal(get(port, "/metrics")[0], 200, "a scrape without a password")
 
 
 def test_one_port_for_two_services_is_refused():

@@ -13,7 +13,7 @@ from fixtures.certificates import Authority
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.harness import (BINARY, ROOT, Client, Server, base_port, check, check_equal,
                               free_ports, main, run, wait_for)
-from fixtures.http_port import get, served
+from fixtures.http_port import bearer, get, served
 from fixtures.machines import machine
 from fixtures.partners import NGINX
 
@@ -220,7 +220,7 @@ def nginx(directory, port):
 def test_behind_nginx():
     with served("http.console=remote", "http.hosts=db.example", "resp.password=word") as (
             server, port), nginx(server.directory, port) as public:
-        headers = {"Host": f"db.example:{public}", "Cookie": "a=" + "b" * 8000}
+        headers = {"Host": f"db.example:{public}", "Cookie": "a=" + "b" * 8000} | bearer("word")
         status, page = get(public, "/holdfast/", **headers)
         check(status == 200 and "<title>" in page, page)
         for path in ("api/cluster", *re.findall(r'(?:src|href)="([^"#:]+)"', page)):
@@ -283,8 +283,8 @@ def group(*sets):
         yield nodes, ports[6:9]
 
 
-def status(port):
-    return json.loads(get(port, "/api/cluster")[1])
+def status(port, password=""):
+    return json.loads(get(port, "/api/cluster", **bearer(password))[1])
 
 
 def test_any_member_of_a_group():
@@ -293,7 +293,7 @@ def test_any_member_of_a_group():
         pages = [Page(port).log_in("default", "secret") for port in ports]
         check_equal([page("INCR n", db=1) for page in pages], [":1\r\n", ":2\r\n", ":3\r\n"])
         is_one_server(pages[1])
-        primary = status(ports[0])["shards"][0]["primary"] - 1
+        primary = status(ports[0], "secret")["shards"][0]["primary"] - 1
         nodes[primary].stop()
         del pages[primary]
         check_equal([page("INCR n", db=1) for page in pages], [":4\r\n", ":5\r\n"])
@@ -343,7 +343,7 @@ def test_several_processes():
         ca = Authority(directory).sign("server")
         with machine(2, f"http.port={port}", "resp.password=secret") as server:
             is_one_server(Page(port).log_in("default", "secret"))
-            check_equal(status(port)["processes"], 2)
+            check_equal(status(port, "secret")["processes"], 2)
             server.stop()
         with machine(2, f"http.port={port}", *ca.options(), "tls.clients=no",
                      "resp.plain=no") as server:

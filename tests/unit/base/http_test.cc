@@ -43,7 +43,11 @@ struct Site {
 
   SimWorld world;
   std::string password;
-  HttpServer server{world.reactor, world.net, [this] { return password; }};
+  HttpServer server{world.reactor, world.net, [this](const HttpRequest& request, const Conn&) {
+                      const bool admits =
+                          password.empty() || http_password_is(request.authorization, password);
+                      return admits ? std::nullopt : std::optional(HttpRefusal{401, "no"});
+                    }};
 };
 
 std::string body_of(const std::string& answer) {

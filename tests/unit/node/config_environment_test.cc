@@ -125,7 +125,7 @@ TEST_CASE("secret files: line ends are dropped, and an empty one is never no pas
   CHECK(errors({}, {"resp.password@=/dev/zero"}).find("too large") != std::string::npos);
 }
 
-TEST_CASE("without a file: the dashboard follows the port and the password") {
+TEST_CASE("without a file: the dashboard follows the port") {
   const auto options = [](const Strings& sets) { return load_config("", sets).value().options; };
   CHECK(load_config("", {}).value().warnings.empty());
   CHECK(options({}).http_port == 9380);
@@ -133,9 +133,6 @@ TEST_CASE("without a file: the dashboard follows the port and the password") {
   for (const char* none : {"--port=0", "--port=65000", "http.port=0"}) {
     CHECK(options({none}).http_port == 0);
   }
-  CHECK(options({"--password=a"}).dashboard_password() == "a");
-  CHECK(options({"--password=a", "http.password=b"}).dashboard_password() == "b");
-  CHECK(options({"--password=a", "http.port=1"}).dashboard_password() == "");
   CHECK(good({}).options.http_port == 0);
 }
 

@@ -18,6 +18,16 @@ accepted such a service before.
 {{ .Values.existingSecret | default (include "holdfast.name" .) }}
 {{- end }}
 
+{{/*
+The key of the secret that has the dashboard's password. A secret from an older chart has no such
+key, and a program before 0.4.0 would leave the dashboard open without it.
+*/}}
+{{- define "holdfast.httpKey" -}}
+{{- $keys := (lookup "v1" "Secret" .Release.Namespace (include "holdfast.secret" .)).data }}
+{{- $old := and .Values.existingSecret (regexMatch "^v?0\\.[123]\\b" (toString .Values.image.tag)) }}
+{{- (empty $keys | ternary (not $old) (hasKey ($keys | default dict) "http-password")) | ternary "http-password" "password" }}
+{{- end }}
+
 {{/* The domain of the pods' names. */}}
 {{- define "holdfast.domain" -}}
 {{ include "holdfast.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

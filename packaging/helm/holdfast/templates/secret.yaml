@@ -14,5 +14,6 @@ metadata:
     helm.sh/hook: pre-install,pre-upgrade
 data:
   password: {{ randAlphaNum 32 | b64enc | quote }}
+  http-password: {{ randAlphaNum 32 | b64enc | quote }}
   link-secret: {{ randAlphaNum 43 | b64enc | quote }}
 {{- end }}

@@ -90,7 +90,8 @@ spec:
             - name: HOLDFAST_RESP_PREVIOUS_PASSWORD
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: previous-password, optional: true}}
             - name: HOLDFAST_HTTP_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}
+              {{- $key := include "holdfast.httpKey" . }}
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: {{ $key }}{{ if ne $key "password" }}, optional: true{{ end }}}}
             - name: HOLDFAST_PASSWORD  # for `kubectl exec POD -- holdfast status`
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}
             {{- range $set.env }}
