@@ -23,7 +23,12 @@ constexpr std::string_view kGatewayLacksLogin =
 void ConsoleSession::run(int db, const std::vector<ConsoleWords>& commands,
                          HttpServer::Reply reply) {
   reply_ = std::move(reply);
+  const AclUser* known = door_.known_user(login_.user);
+  if (!login_.local && known != nullptr && known->enabled() && known->no_password()) {
+    return refuse_login(kLacksPassword);
+  }
   if ((link_ == nullptr || !door_.is_current(*link_)) && !connect()) return;
+  add_step(StepKind::kLogin, {"AUTH", login_.user, login_.password});
   if (std::exchange(db_, db) != db) add_step(StepKind::kSelect, {"SELECT", std::to_string(db)});
   for (const ConsoleWords& words : commands) {
     const bool multi = equals_ignoring_case(words[0], "multi");
@@ -38,11 +43,6 @@ void ConsoleSession::run(int db, const std::vector<ConsoleWords>& commands,
 // A user without a password accepts any. Where only other nodes know the user, a wrong password is
 // the one way to find that out.
 bool ConsoleSession::connect() {
-  const AclUser* known = door_.known_user(login_.user);
-  if (!login_.local && known != nullptr && known->enabled() && known->no_password()) {
-    refuse_login(kLacksPassword);
-    return false;
-  }
   Result<std::unique_ptr<LocalClient>> link = door_.connect(login_.visitor);
   if (!link.ok()) {
     fail(503, link.status().message());
@@ -50,10 +50,9 @@ bool ConsoleSession::connect() {
   }
   link_ = std::move(link.value());
   db_ = 0;
-  if (!login_.local && known == nullptr && door_.facts().forwards) {
+  if (!login_.local && door_.known_user(login_.user) == nullptr && door_.facts().forwards) {
     add_step(StepKind::kWrongLogin, {"AUTH", login_.user, random_secret()});
   }
-  add_step(StepKind::kLogin, {"AUTH", login_.user, login_.password});
   return true;
 }
 

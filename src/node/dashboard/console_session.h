@@ -1,6 +1,6 @@
-// ConsoleSession: one login at the dashboard. Like a client library, it keeps a connection, and
-// logs in again whenever it needs a new one. Commands go one at a time, so none runs after a login,
-// SELECT or MULTI that has failed.
+// ConsoleSession: one login at the dashboard. It keeps a connection, but logs in again for each
+// request, so that it ends when its password does. Commands go one at a time, so none runs after a
+// login, SELECT or MULTI that has failed.
 //
 // Threads: the reactor's.
 #pragma once
