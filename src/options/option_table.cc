@@ -391,8 +391,11 @@ const OptionSpec kTable[] = {
      "with its clock, as a virtual machine can be."},
     {secret(&O::cluster_secret), "cluster.secret", "", "", kRuntime,
      "A secret that all nodes share, and with which they authenticate each other. Use at least 32 "
-     "random bytes, written as text. Empty: anyone who can reach the port is accepted as a node. "
-     "Make the configuration file readable only by its owner."},
+     "random bytes, written as text. A node that has a password and listens for nodes beyond "
+     "loopback needs it, or tls.links. Make the configuration file readable only by its owner."},
+    {yes_no(&O::cluster_require_secret), "cluster.require_secret", "", "", kAtStart,
+     "no: nodes without a secret are accepted, and so is anyone else who can reach the port. It is "
+     "for adding cluster.secret one node at a time."},
     {secret(&O::cluster_previous_secret), "cluster.previous_secret", "", "", kAtStart,
      "A second secret that other nodes may have, for changing cluster.secret one node at a time. "
      "Empty: none."},

@@ -164,6 +164,7 @@ struct Options {
   int64_t cluster_busy_timeout_ms = 15000;
   std::string cluster_secret;
   std::string cluster_previous_secret;  // empty: none
+  bool cluster_require_secret = true;
   BalanceOptions balance;
 
   uint64_t tracking_table_max_keys = 1000000;  // 0: no limit

@@ -53,8 +53,8 @@ bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
     if (labelled_) refuse(address, 0);
     return !labelled_ && !(is_unproven && is_unproven(address));
   }
-  const bool needs_proof =
-      !options_.cluster_secret.empty() && (node->has_secret || has_secret_ || !asks_seeds());
+  const bool insists = options_.cluster_require_secret && (has_secret_ || !asks_seeds());
+  const bool needs_proof = !options_.cluster_secret.empty() && (node->has_secret || insists);
   const char* differs = needs_proof && !proves                                  ? "cluster.secret"
                         : !asks_seeds() && node->cluster != options_.cluster_id ? "cluster.id"
                                                                                 : nullptr;

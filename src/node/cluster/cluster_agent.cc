@@ -71,7 +71,8 @@ Status ClusterAgent::check(const Options& options) {
         "cluster.replication: a storage node is told by the coordinators who "
         "leads; allowed: none");
   }
-  if (const Result<Address> listen = Address::parse(options.cluster_listen); !listen.ok()) {
+  const Result<Address> listen = Address::parse(options.cluster_listen);
+  if (!listen.ok()) {
     return Status::invalid("cluster.listen: \"" + options.cluster_listen +
                            "\" is not an address; allowed: HOST:PORT");
   }
@@ -80,7 +81,8 @@ Status ClusterAgent::check(const Options& options) {
                            " bytes; allowed: at most " + std::to_string(NodeReport::kMaxAddress));
   }
   if (const Status announced = check_announced(options); !announced.ok()) return announced;
-  return check_durable(options);
+  if (const Status durable = check_durable(options); !durable.ok()) return durable;
+  return check_secret(options, listen.value().host);
 }
 
 ReplicaOptions ClusterAgent::replica_options() const {

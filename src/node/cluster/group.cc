@@ -35,6 +35,13 @@ bool grows(const Options& options) {
   return options.mode != Mode::kCoordinator && options.cluster_first_nodes != 0;
 }
 
+// Encrypted links stand in for the secret, because each side then needs a certificate.
+bool is_open_to_any_node(const Options& options, const std::string& host) {
+  if (host == "localhost" || Address::tcp(host, 0).is_loopback()) return false;
+  if (options.tls.links == Demand::kYes) return false;
+  return options.cluster_secret.empty() || !options.cluster_require_secret;
+}
+
 }  // namespace
 
 Status check_durable(const Options& options) {
@@ -50,18 +57,32 @@ Status check_durable(const Options& options) {
   return {};
 }
 
+Status check_secret(const Options& options, const std::string& host) {
+  const bool has_logins =
+      !options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty();
+  if (!has_logins || !options.cluster_require_secret || !is_open_to_any_node(options, host)) {
+    return {};
+  }
+  return Status::invalid(
+      "cluster.secret: empty, so anyone who reaches the port for nodes could read and write all "
+      "data without a password. Give all nodes one secret, such as that of `openssl rand -hex 32`. "
+      "To add it one node at a time, also set cluster.require_secret: no until all have it");
+}
+
 Group::Group(const NodeSystem& system, const Options& options,
              const std::vector<GroupMember>& members)
     : system_(system), reactor_(system.reactor), options_(options), members_(members) {}
 
 Status Group::check(const Options& options, const std::vector<GroupMember>& members,
                     std::string_view key) {
-  if (find_member(members, options.cluster_node) == nullptr) {
+  const GroupMember* own = find_member(members, options.cluster_node);
+  if (own == nullptr) {
     return Status::invalid("cluster.node: " + std::to_string(options.cluster_node) +
                            " is not among " + std::string(key) +
                            "; allowed: the number of one of them");
   }
-  return check_durable(options);
+  if (const Status durable = check_durable(options); !durable.ok()) return durable;
+  return check_secret(options, own->host);
 }
 
 ReplicaOptions Group::replica_options() const {
@@ -142,8 +163,8 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
     peers_->set_busy_epoch(shard_->replica()->core().may_lead_from());
     peers_->flush();
   }));
-  if (own.host != "127.0.0.1" && options_.cluster_secret.empty()) {
-    log_warning("members are believed without proof; set cluster.secret");
+  if (is_open_to_any_node(options_, own.host)) {
+    log_warning("members are believed without proof; set cluster.secret, and require it");
   }
   return {};
 }

@@ -15,7 +15,8 @@ LinkIdentity Peering::link_identity(const Options& options, const Member& self,
           .features = takes_parts ? kFeatureParts : 0,
           .secret = options.cluster_secret,
           .cluster_identity = identity(),
-          .previous_secret = options.cluster_previous_secret};
+          .previous_secret = options.cluster_previous_secret,
+          .requires_secret = options.cluster_require_secret};
 }
 
 void Peering::set_identity(Identity identity) {

@@ -109,6 +109,7 @@ Options options_of_any_process(Options options) {
   options.cluster_announce = options.cluster_announce_links = "";
   options.cluster_secret = random_secret();
   options.cluster_previous_secret.clear();
+  options.cluster_require_secret = true;
   options.cluster_founding = Founding::kAuto;
   options.tls.port = 0;  // resp.port takes TLS as well
   options.tls.links = Demand::kNo;

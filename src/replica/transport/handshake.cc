@@ -253,7 +253,7 @@ std::optional<Handshake::Refused> Handshake::judge_hello(std::string_view payloa
     return Refused{Refusal::kOtherStore};
   }
   const bool has_secret = (hello.flags & kHasSecret) != 0;
-  if (!has_secret && !identity_.secret.empty()) return Refused{Refusal::kSecretMissing};
+  if (!has_secret && !do_without_secret()) return Refused{Refusal::kSecretMissing};
   // One that has a secret refuses us by itself when it learns that we have none.
   return hello.from.valid() ? judge_(hello.from) : Refused{Refusal::kUnknownNode};
 }
@@ -306,11 +306,17 @@ std::optional<Refusal> Handshake::judge_welcome(std::string_view payload) {
   if (session_.peer.node != wanted_.node) return Refusal::kUnknownNode;
   if (wanted_.store != 0 && session_.peer.store != wanted_.store) return Refusal::kChangedStore;
   const bool has_secret = (flags & kHasSecret) != 0;
-  if (!has_secret && !identity_.secret.empty()) return Refusal::kSecretMissing;
+  if (!has_secret && !do_without_secret()) return Refusal::kSecretMissing;
   return std::nullopt;
 }
 
 // --- both ---
+
+// The other side has no secret. Returns whether this side goes on without its own.
+bool Handshake::do_without_secret() {
+  if (!identity_.requires_secret) identity_.secret = identity_.previous_secret = "";
+  return identity_.secret.empty();
+}
 
 // Without a secret: zeros.
 std::string Handshake::proof(std::string_view label) const {

@@ -63,6 +63,7 @@ struct LinkIdentity {
   std::string secret;                // empty: none. As good as it is random: 32 random bytes
   uint64_t cluster_identity = 0;     // ClusterMap::identity; 0: not known
   std::string previous_secret = {};  // for nodes that do not have `secret`; empty: none
+  bool requires_secret = true;       // false: a node that has none is accepted, without proofs
 };
 
 class Handshake {
@@ -108,6 +109,7 @@ class Handshake {
   void take_welcome(const FrameHeader& header, std::string_view payload);
   void take_proof(std::string_view payload);
   std::optional<Refused> judge_hello(std::string_view payload);
+  bool do_without_secret();
   std::optional<Refusal> judge_welcome(std::string_view payload);
   std::string proof(std::string_view label) const;
   void finish();

@@ -147,6 +147,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"cluster.busy_timeout_ms", "60000"},
       {"cluster.lease_reads", "yes"},
       {"cluster.secret", "a \"b\""},
+      {"cluster.require_secret", "no"},
       {"cluster.previous_secret", "old"},
       {"source.user", "replica"},
       {"source.password", "a \"b\""},
