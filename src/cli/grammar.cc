@@ -194,6 +194,7 @@ void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
            "How many; with 0, the storage nodes are a group");
   add_size("--storage", "storage", usual.storage, "How many storage nodes");
   add_size("--gateways", "gateways", usual.gateways, "How many gateways");
+  cluster->add_flag("--nbd", out.nbd, "Let the gateways offer volumes over NBD, without a login");
   add_size("--shards", "shards", usual.shards, "How many shards divide the keys");
   add_size("--replicas", "replicas", 3, "How many copies each shard has");
   cluster->add_option("--set", out.settings, "Set an option on every node")

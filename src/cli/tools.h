@@ -56,6 +56,7 @@ struct LocalClusterCommand {
   std::vector<std::string> settings;  // arguments of the nodes' --set
   std::string program;                // that the nodes run; empty: this one
   std::string called;                 // the name of the wrapper script, if that was used
+  bool nbd = false;                   // The gateways offer volumes from now on.
 };
 // kUnhealthy: it has failed.
 ExitCode run_local_cluster(const LocalClusterCommand& command);

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <csignal>
 #include <filesystem>
+#include <utility>
 
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
@@ -53,6 +54,10 @@ class LocalCluster {
   Status save_layout() const;
   std::string layout_file() const { return directory_ + "/cluster"; }
   std::string settings_file() const { return directory_ + "/settings"; }
+  // Those of the directory, and then those of the command line.
+  std::vector<std::string> settings() const;
+  // The value of resp.password among them; empty if there is none.
+  std::string password() const;
   Status start_node(LocalNode node);
   Result<LocalNode> named_node() const;
   std::string node_names() const;
@@ -83,6 +88,7 @@ class LocalCluster {
 RespValue LocalCluster::ask(LocalNode node, const std::vector<std::string>& words) const {
   constexpr int kSeconds = 2;
   Credentials login;
+  login.password = password();
   for (const char* variable : {"REDISCLI_AUTH", "HOLDFAST_PASSWORD"}) {
     if (const char* password = std::getenv(variable)) login.password = password;
   }
@@ -117,8 +123,12 @@ Status LocalCluster::knows_all_slots(LocalNode node) const {
 
 Status LocalCluster::is_working(LocalNode node) const {
   if (node.kind == LocalNode::kGateway) return answers(node);
-  if (node.kind == LocalNode::kStorage) {
-    if (const Status slots = knows_all_slots(node); !slots.ok()) return slots;
+  // Other nodes may be down, and their slots with them.
+  if (node.kind == LocalNode::kStorage && layout_.coordinators > 0) {
+    const RespValue map = ask(node, {"CLUSTER", "INFO"});
+    if (info_field(map.text, "cluster_slots_assigned") != "16384") {
+      return Status::unavailable(node.name() + ": " + (map.error() ? map.text : "it has no map"));
+    }
   }
   const RespValue info = ask(node, {"INFO", "replication"});
   if (info_field(info.text, "role") == "master") return {};
@@ -185,8 +195,9 @@ Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
 
 // Older releases read only the first line, and refuse a word there that they do not know.
 Status LocalCluster::save_layout() const {
-  return write_text_file(layout_file(),
-                         layout_.text() + (layout_.has_sentinels ? "\nsentinels\n" : "\n"));
+  return write_text_file(layout_file(), fmt::format("{}\n{}{}", layout_.text(),
+                                                    layout_.has_sentinels ? "sentinels\n" : "",
+                                                    layout_.has_nbd ? "" : "no-nbd\n"));
 }
 
 Status LocalCluster::load() {
@@ -194,6 +205,7 @@ Status LocalCluster::load() {
   if (text.empty())
     return Status::invalid(command_.directory + " holds no cluster: start one first");
   layout_.has_sentinels = text.find("\nsentinels") != std::string::npos;
+  layout_.has_nbd = !text.contains("\nno-nbd");  // Before 0.4.0, every cluster had NBD.
   const Status read = layout_.apply(text.substr(0, text.find('\n')));
   return read.ok() ? read : Status::invalid(layout_file() + " is damaged: " + read.message());
 }
@@ -224,17 +236,36 @@ Status LocalCluster::choose_layout() {
       directory_, *kept, asked->substr(asked->find('=') + 1)));
 }
 
-Status LocalCluster::start_node(LocalNode node) {
+std::vector<std::string> LocalCluster::settings() const {
   const std::string kept = text_of_file(settings_file());
-  std::vector<std::string> settings;
-  for (const std::string_view line : lines_of(kept)) settings.emplace_back(line);
-  settings.insert(settings.end(), command_.settings.begin(), command_.settings.end());
-  return processes_.start(node, layout_, settings);
+  std::vector<std::string> all;
+  for (const std::string_view line : lines_of(kept)) all.emplace_back(line);
+  all.insert(all.end(), command_.settings.begin(), command_.settings.end());
+  return all;
+}
+
+std::string LocalCluster::password() const {
+  constexpr std::string_view kKey = "resp.password=";
+  std::string last;
+  for (const std::string& setting : settings()) {
+    if (setting.starts_with(kKey)) last = setting.substr(kKey.size());
+  }
+  return last;
+}
+
+Status LocalCluster::start_node(LocalNode node) {
+  std::vector<std::string> all = settings();
+  // A gateway that runs alone does not log in to the nodes with its own password.
+  if (const std::string word = password(); node.kind == LocalNode::kGateway && !word.empty()) {
+    all.insert(all.begin(), "gateway.password=" + word);
+  }
+  return processes_.start(node, layout_, all);
 }
 
 Status LocalCluster::start() {
   const bool is_new = text_of_file(layout_file()).empty();
   Status status = choose_layout();
+  if (status.ok() && command_.nbd && !std::exchange(layout_.has_nbd, true)) status = save_layout();
   if (!status.ok()) return status;
   Nodes started;
   for (const LocalNode node : layout_.nodes()) {
@@ -244,9 +275,9 @@ Status LocalCluster::start() {
   }
   // The settings are saved before the wait, which Ctrl-C may end while the nodes run on.
   const std::string before = text_of_file(settings_file());
-  std::string settings = before;
-  for (const std::string& setting : command_.settings) settings += setting + "\n";
-  if (status.ok()) status = write_text_file(settings_file(), settings);
+  std::string after = before;
+  for (const std::string& setting : command_.settings) after += setting + "\n";
+  if (status.ok()) status = write_text_file(settings_file(), after);
   if (status.ok()) {
     status = wait_for("the cluster to serve", layout_.nodes(), [&] {
       const Status served = serves();

@@ -111,7 +111,7 @@ std::string LocalLayout::configuration(LocalNode node, const std::string& data_d
   }
   add_port("http", port(node) + kHttpOffset);
   if (gateway) {
-    add_port("nbd", port(node) + kNbdOffset);
+    if (has_nbd) add_port("nbd", port(node) + kNbdOffset);
   } else {
     out += fmt::format("engine:\n  wal_bytes: {}mb\ncheckpoint:\n  log_bytes: {}mb\n",
                        stores ? 256 : 16, stores ? 64 : 4);
@@ -123,6 +123,8 @@ std::string LocalLayout::configuration(LocalNode node, const std::string& data_d
                        gateway_port + kSentinelOffset);
   }
   out += fmt::format("cluster:\n  node: {}\n", node.number());
+  // All stores are in one directory with this file, so no disk can be missing.
+  if (!gateway && knows("cluster", "founding")) out += "  founding: auto\n";
   if (coordinators > 0) {
     out += "  coordinators:\n";
     add_members(LocalNode::kCoordinator);

@@ -34,6 +34,7 @@ struct LocalLayout {
   int base = 7380, coordinators = 3, storage = 3, gateways = 1, shards = 2;
   int replicas = 0;           // 0: three, or as many as there are storage nodes
   bool has_sentinels = true;  // and read ports; a cluster from before 0.3.0 has neither
+  bool has_nbd = false;       // at the gateways
 
   // Takes words such as "storage=3", as text() writes them, over the present values.
   Status apply(std::string_view words);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <spawn.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <sstream>
 
 #include "base/process.h"
@@ -61,7 +63,10 @@ std::string text_of_file(const std::string& path) {
 }
 
 Status write_text_file(const std::string& path, const std::string& text) {
+  const mode_t usual = ::umask(S_IRWXG | S_IRWXO);
   std::ofstream file(path);
+  ::umask(usual);
+  if (file) (void)::chmod(path.c_str(), S_IRUSR | S_IWUSR);  // It may be from an older release.
   return file << text << std::flush ? Status() : Status::from_errno("write " + path, errno);
 }
 

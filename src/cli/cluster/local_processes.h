@@ -17,6 +17,7 @@ namespace holdfast {
 
 // The contents of a file, also of one in /proc; empty if it cannot be read.
 std::string text_of_file(const std::string& path);
+// Only the owner may read the file, because settings include passwords.
 Status write_text_file(const std::string& path, const std::string& text);
 
 class LocalProcesses {
