@@ -28,7 +28,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} slots have no primary, or belong to no shard"
+          summary: "Some slots are not served, says {{ $labels.instance }}"
           description: >-
             Most copies of a shard are lost or cannot reach each other. Bring their nodes back;
             holdfast status names them.

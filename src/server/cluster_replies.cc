@@ -4,12 +4,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "base/net/net.h"
+#include "options/options.h"
 #include "resp/facts.h"
 #include "resp/front_client.h"
 #include "server/metrics/metrics.h"
+#include "server/server_hooks.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -165,7 +168,17 @@ std::string cluster_nodes_text(const ClusterMap& map, const Member& self) {
   return text;
 }
 
-void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
+IsUp reached_from(const Options& options, const ServerHooks& hooks) {
+  return [self = options.cluster_node, &hooks](const NodeRecord& node) {
+    return node.id == self || hooks.group_peer(node.id).up;
+  };
+}
+
+void cluster_info_figures(const ClusterMap& map, const IsUp& is_up, MetricSheet& t) {
+  const auto counts = [&](const Member& member) {
+    const NodeRecord* node = map.node(member.node);
+    return node != nullptr && node->store == member.store && is_up(*node);
+  };
   constexpr std::string_view kEpoch = "Highest epoch of any shard.";
   uint64_t assigned = 0, ok = 0, masters = 0;
   Epoch newest = 0;
@@ -173,7 +186,9 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
     uint64_t here = 0;
     for (const SlotRange& range : shard.slots) here += uint64_t{range.last} - range.first + 1;
     assigned += here;
-    if (shard.primary().valid()) ok += here;
+    const View& view = shard.record.active;
+    const auto copies = std::ranges::count_if(view.members, counts);
+    if (counts(view.primary) && std::cmp_greater_equal(copies, view.write_quorum)) ok += here;
     newest = std::max(newest, shard.record.active.epoch);
   }
   for (const NodeRecord& node : map.nodes) {
@@ -183,10 +198,10 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
           "1 (ok) if all slots are served.");
   t.gauge("cluster_slots_assigned", "redis_cluster_slots_assigned", assigned,
           "Slots that belong to a shard.");
-  t.gauge("cluster_slots_ok", "redis_cluster_slots_ok", ok, "Slots whose shard has a primary.");
+  t.gauge("cluster_slots_ok", "redis_cluster_slots_ok", ok, "Slots that are served.");
   t.zero("cluster_slots_pfail", "redis_cluster_slots_pfail");
   t.gauge("cluster_slots_fail", "redis_cluster_slots_fail", assigned - ok,
-          "Slots whose shard has no primary.");
+          "Slots whose shard lacks its primary, or too many copies to commit.");
   t.gauge("cluster_known_nodes", "redis_cluster_known_nodes", map.nodes.size(), "Storage nodes.");
   t.gauge("cluster_size", "redis_cluster_size", masters, "Storage nodes that lead a shard.");
   t.gauge("cluster_current_epoch", "redis_cluster_current_epoch", newest, kEpoch);
@@ -201,9 +216,9 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
           "Lowest format of the cluster's stores; 4 once the upgrade to 0.2.0 is finished.");
 }
 
-std::string cluster_info_text(const ClusterMap& map) {
+std::string cluster_info_text(const ClusterMap& map, const IsUp& is_up) {
   MetricSheet sheet(MetricSheet::Form::kInfo);
-  cluster_info_figures(map, sheet);
+  cluster_info_figures(map, is_up, sheet);
   return sheet.text();
 }
 

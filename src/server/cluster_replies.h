@@ -13,6 +13,8 @@ namespace holdfast {
 
 class FrontClient;
 class MetricSheet;
+struct Options;
+struct ServerHooks;
 
 // 40 hexadecimal digits; another store is another node.
 std::string cluster_node_name(const Member& member);
@@ -30,8 +32,13 @@ void reply_cluster_shards(const ClusterMap& map, const FrontClient& client,
 // A line of CLUSTER NODES, and all of them. `self` is marked.
 std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, const Member& self);
 std::string cluster_nodes_text(const ClusterMap& map, const Member& self);
-// The figures of CLUSTER INFO, and its text.
-void cluster_info_figures(const ClusterMap& map, MetricSheet& t);
-std::string cluster_info_text(const ClusterMap& map);
+// The figures of CLUSTER INFO, and its text. A shard is served while its primary and a write quorum
+// of its members are up. A node asks its own links for that, because the map stands still when the
+// coordinators are lost with the storage nodes. A gateway has no such links, and goes by the map.
+using IsUp = std::function<bool(const NodeRecord&)>;
+inline bool is_up_in_map(const NodeRecord& node) { return node.state != NodeState::kDown; }
+IsUp reached_from(const Options& options, const ServerHooks& hooks);
+void cluster_info_figures(const ClusterMap& map, const IsUp& is_up, MetricSheet& t);
+std::string cluster_info_text(const ClusterMap& map, const IsUp& is_up = is_up_in_map);
 
 }  // namespace holdfast

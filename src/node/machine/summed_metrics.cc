@@ -28,9 +28,10 @@ constexpr std::string_view kLargestHolds[] = {"redis_up",         "redis_cluster
                                               "_slowlog_last_",   "_last_slow_",
                                               "_slave_priority",  "_recovery_seconds",
                                               "_certificate_",    "_pubsub_patterns",
-                                              "_second_repl_",    "holdfast_moves"};
-constexpr std::string_view kLeastHolds[] = {"_status", "_all_slots", "_log_trusted",
-                                            "_state_whole"};
+                                              "_second_repl_",    "holdfast_moves",
+                                              "holdfast_notice"};
+constexpr std::string_view kLeastHolds[] = {"_status",      "_all_slots",     "_log_trusted",
+                                            "_state_whole", "_cluster_state", "_cluster_slots_ok"};
 
 double combined(std::string_view name, std::string_view sample, double one, double other) {
   const auto in_name = [name](std::string_view part) { return name.find(part) != name.npos; };

@@ -51,7 +51,13 @@ class Finder {
     const ReplicaCore& core = shard.replica()->core();
     const bool one_of_several = server_.shards().in_cluster();
     of_ = one_of_several ? "shard " + std::to_string(shard.id()) + ": " : "";
-    if (core.disk_stalled(now_ns_)) add("stalled", "the device does not complete what is written");
+    // A single server's core gets no ticks, so it does not notice how long a write has waited. No
+    // other copy could take over either, so a write that is merely slow is not worth a report.
+    constexpr int64_t kPatienceNs = 2 * kNsPerSecond;
+    if (core.disk_stalled(now_ns_) ||
+        (core.alone() && now_ns_ - kPatienceNs >= core.disk_stalls_ns())) {
+      add("stalled", "the device does not complete what is written");
+    }
     if (!core.trusted()) add("log", "the end of the log was lost: it comes from the other members");
     if (!core.whole()) add("records", "records are damaged: they come from the other members");
     if (shard.replica()->is_absent())

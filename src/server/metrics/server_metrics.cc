@@ -141,7 +141,7 @@ void add_metrics(const FigureSource& s, MetricSheet& t,
   leading_sections(s, t);
   if (gateway_section) gateway_section();
   cluster_section(s, t);
-  if (has_map) cluster_info_figures(map, t);
+  if (has_map) cluster_info_figures(map, reached_from(s.options, s.hooks), t);
   device_sections(s, t);
   keyspace_section(s, t);
   instance_metrics(server == nullptr ? 0 : server->start_wall_ms(), t);

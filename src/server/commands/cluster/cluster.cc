@@ -90,7 +90,7 @@ void replicas(CommandContext& c) {
 void cluster_info(CommandContext& c) {
   const ClusterMap* map = cluster(c);
   if (map == nullptr) return;
-  std::string text = cluster_info_text(*map);
+  std::string text = cluster_info_text(*map, reached_from(c.server.options(), c.server.hooks()));
   const auto count = [&text](std::string_view name, uint64_t value) {
     text.append("cluster_stats_messages_publish_").append(name).append(":");
     text.append(std::to_string(value)).append("\r\n");
