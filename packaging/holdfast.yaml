@@ -14,4 +14,8 @@ http:  # curl localhost:9380/ready; and /metrics, for Prometheus
 data:
   dir: /var/lib/holdfast/main
 
+# Once this file exists, the server does not start with a missing or wrong data.dir. To begin anew,
+# remove the file. Each server needs its own, and one with machine.processes cannot have any.
+cluster.label_copy: main.label
+
 durability: always  # an OK means: on stable media

@@ -1,5 +1,5 @@
 # One of three coordinators; each has its own cluster.node, addresses and data.dir. See
-# docs/CLUSTER.md, and conf/reference.yaml for every option.
+# docs/CLUSTER.md, and conf/reference.yaml for every option. When all nodes run for the first time: holdfast found
 mode: coordinator
 
 resp:
@@ -30,7 +30,7 @@ cluster:
 # resp.password: ""
 # resp.plain: no
 # cluster.secret: ""
-# cluster.label_copy: c1.label # with it, the node notices a wrong or missing disk
+# cluster.label_copy: c1.label # it notices a wrong disk, and makes `holdfast found` needless
 # tls:
 #   cert_file: /etc/holdfast/machine1.pem
 #   ca_file: /etc/holdfast/ca.crt

@@ -1,5 +1,5 @@
 # A storage node; each has its own cluster.node, addresses and data.dir. See docs/CLUSTER.md, and
-# conf/reference.yaml for every option.
+# conf/reference.yaml for every option. When all nodes run for the first time: holdfast found
 mode: storage
 
 resp:
@@ -26,7 +26,7 @@ cluster:
 # resp.password: ""
 # resp.plain: no
 # cluster.secret: ""
-# cluster.label_copy: s1.label # with it, the node notices a wrong or missing disk
+# cluster.label_copy: s1.label # it notices a wrong disk, and makes `holdfast found` needless
 # tls:
 #   cert_file: /etc/holdfast/machine1.pem
 #   ca_file: /etc/holdfast/ca.crt

@@ -65,9 +65,11 @@ class Rival:
             time.sleep(0.05)
 
     def start(self) -> None:
+        # Empty nodes are to begin by themselves. Other programs ignore the variable.
+        env = os.environ | {"HOLDFAST_CLUSTER_FOUNDING": "auto"}
         with open(self.log_file, "ab") as log:
             self.process = subprocess.Popen(self.command, stdout=log, stderr=log,
-                                            cwd=self.directory)
+                                            cwd=self.directory, env=env)
         Rival.running.append(self)
 
     def tail(self) -> str:

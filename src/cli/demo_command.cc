@@ -111,6 +111,7 @@ Status Demo::start_cluster() {
   common.engine_wal_bytes = 8 << 20;
   common.checkpoint_log_bytes = 2 << 20;
   common.cluster_secret = random_secret();
+  common.cluster_founding = Founding::kAuto;
   common.cluster_coordinators = {{kDemoCoordinator, "127.0.0.1", *port++, coordinator_port_}};
   const auto add = [&](const std::string& name, Mode mode, uint32_t node,
                        uint16_t resp_port) -> Options& {

@@ -28,8 +28,9 @@ const WordSet<Mode> kModeWords{"standalone, storage, coordinator, gateway",
                                 {"storage", Mode::kStorage},
                                 {"coordinator", Mode::kCoordinator},
                                 {"gateway", Mode::kGateway}}};
-const WordSet<Founding> kFoundingWords{"auto, manual",
-                                       {{"auto", Founding::kAuto}, {"manual", Founding::kManual}}};
+const WordSet<Founding> kFoundingWords{
+    "once, auto, manual",
+    {{"once", Founding::kOnce}, {"auto", Founding::kAuto}, {"manual", Founding::kManual}}};
 const WordSet<bool> kReadsWords{"primary, nearest", {{"primary", false}, {"nearest", true}}};
 const WordSet<Replication> kReplicationWords{
     "none, raft", {{"none", Replication::kNone}, {"raft", Replication::kRaft}}};
@@ -362,12 +363,12 @@ const OptionSpec kTable[] = {
      "How many storage nodes to wait for before shards are placed on them. 0: as many as "
      "cluster.replicas. Coordinators use this when they create a cluster. In a group: how many of "
      "cluster.members start it, lowest numbers first (0: all). The others join when they start "
-     "with an empty data.dir. If the first ones lose their disks, they begin anew without the "
-     "others' data, unless cluster.founding or cluster.label_copy prevents that."},
+     "with an empty data.dir."},
     {choice(&O::cluster_founding, kFoundingWords), "cluster.founding", "", "", kAtStart,
      "What happens when all the first nodes of a group or cluster start with an empty data.dir. "
-     "auto: they begin a new one, unless the file of cluster.label_copy exists on one of them. "
-     "manual: they wait for 'holdfast found'."},
+     "once: they begin a new one if all have cluster.label_copy and none has that file yet; "
+     "otherwise they wait for 'holdfast found'. auto: they also begin without cluster.label_copy, "
+     "which suits data that may be thrown away. manual: they always wait."},
     {any_text(&O::cluster_label_copy), "cluster.label_copy", "", "", kAtStart,
      "A file in which this node remembers its group or cluster. Keep it on another disk than "
      "data.dir. Once it exists, the node refuses the disk of another deployment, and does not "

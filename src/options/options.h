@@ -26,7 +26,7 @@ enum class EngineType : uint8_t { kDisk, kMem, kRocks };
 enum class Durability : uint8_t { kAlways, kInterval, kNone };
 enum class Mode : uint8_t { kStandalone, kStorage, kCoordinator, kGateway };
 enum class Replication : uint8_t { kNone, kRaft };
-enum class Founding : uint8_t { kAuto, kManual };
+enum class Founding : uint8_t { kOnce, kAuto, kManual };
 enum class ConsoleAccess : uint8_t { kNo, kLocal, kRemote };
 enum class EvictionPolicy : uint8_t {
   kNone,
@@ -157,7 +157,7 @@ struct Options {
   uint32_t cluster_shards = 1;
   uint32_t cluster_replicas = 3;
   uint32_t cluster_first_nodes = 0;
-  Founding cluster_founding = Founding::kAuto;
+  Founding cluster_founding = Founding::kOnce;
   std::string cluster_label_copy;
   int64_t cluster_failure_timeout_ms = 250;
   bool cluster_lease_reads = false;

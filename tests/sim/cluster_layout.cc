@@ -26,6 +26,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   options.resp_bind = {"0.0.0.0"};
   options.resp_port = kRespPort;
   options.resp_protected_mode = false;
+  options.cluster_founding = Founding::kAuto;
   options.transaction_rollback = story_.rollback;
   options.gateway_reads_nearest = story_.nearest;
   options.gateway_ordered = story_.ordered;

@@ -156,6 +156,7 @@ void SlipWorld::lay_out(Side& side, int subnet, const std::string& secret) {
   common.resp_bind = {"0.0.0.0"};
   common.resp_port = kOwnPort;
   common.resp_protected_mode = false;
+  common.cluster_founding = Founding::kAuto;
   common.engine_wal_bytes = 512 << 10;
   common.checkpoint_log_bytes = random_.one_in(2) ? 4 << 10 : 128 << 10;
   common.cluster_secret = secret;

@@ -70,8 +70,11 @@ Status LabelKeeper::check() {
   Peering& peering = role_.peering();
   peering.set_identity(stored_.identity);
   peering.expected = copied_.identity;
-  peering.awaits_founding = options_.cluster_founding == Founding::kManual ||
-                            (!copy.empty() && system_.disk.exists(copy));
+  // Only a copy of the label tells a first start from one without the disk.
+  const Founding founding = options_.cluster_founding;
+  peering.awaits_founding =
+      founding == Founding::kManual ||
+      (copy.empty() ? founding == Founding::kOnce : system_.disk.exists(copy));
   labelled_ = stored_.identity != 0;
   return {};
 }

@@ -316,7 +316,7 @@ void Group::form() {
   }
   // Empty coordinators always form their group, for VIEW RECOVER. It is their leader that founds.
   if (is_founder(core.self().node) && all_others_are_new() &&
-      (options_.mode == Mode::kCoordinator || begin_founding(options_))) {
+      (options_.mode == Mode::kCoordinator || begin_founding())) {
     std::sort(members.voters.begin(), members.voters.end());
     return found(members);
   }

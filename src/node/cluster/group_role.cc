@@ -103,7 +103,7 @@ void GroupRole::make_coordinator(Server& server) {
   cluster.balance = &options_.balance;
   cluster.self = options_.cluster_node;
   cluster.new_identity = group_.identity() != 0 ? group_.identity() : system_.random.next() | 1;
-  cluster.founds = [this] { return group_.begin_founding(options_); };
+  cluster.founds = [this] { return group_.begin_founding(); };
   cluster.begins_with = [this](Identity data) {
     if (!group_.may_begin_with(data)) return false;
     group_.note_beginning();

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "base/log.h"
 #include "base/mutant.h"
 
 namespace holdfast {
@@ -52,13 +51,8 @@ bool Peering::may_found() const {
          (!awaits_founding && !any_peer(&StoreIs::awaits_founding));
 }
 
-bool Peering::begin_founding(const Options& options) {
+bool Peering::begin_founding() {
   if (!may_found()) return false;
-  if (!awaits_founding && options.cluster_label_copy.empty() && options.machine_processes == 1) {
-    log_warning(
-        "all nodes are empty, and begin without data. They would do that again if their disks were "
-        "not mounted; set cluster.founding to manual to prevent it");
-  }
   note_beginning();
   return true;
 }

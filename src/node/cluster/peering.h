@@ -46,8 +46,8 @@ class Peering {
   // These two count this node and all that are connected to it. REQUIRES: net().
   bool is_founding_ordered() const { return founds || any_peer(&StoreIs::founds); }
   bool may_found() const;
-  // Returns may_found(). The caller then founds, so the log warns if that could happen again.
-  bool begin_founding(const Options& options);
+  // Returns may_found(). If that is true, the caller founds.
+  bool begin_founding();
   // This node begins a deployment. If that was ordered, it replaces the expected one.
   void note_beginning();
 

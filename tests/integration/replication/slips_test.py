@@ -320,7 +320,7 @@ def test_found_begins_anew_on_machines_that_remember_their_deployment(shape):
 
 @both_shapes
 def test_a_gateway_serves_nodes_that_began_anew_only_after_gateway_accept(shape):
-    """Without cluster.founding or cluster.label_copy, empty nodes begin by themselves."""
+    """With cluster.founding: auto, which the fixtures set, empty nodes begin by themselves."""
     with deployment(shape) as nodes, lone_gateway(nodes) as gateway, gateway.client() as client:
         servers = everyone(nodes)
         write_on(servers[-3:], "old")
@@ -331,7 +331,6 @@ def test_a_gateway_serves_nodes_that_began_anew_only_after_gateway_accept(shape)
         start(*servers)
         write_on(servers[-3:], "new")
         refusal(client, "CLUSTERDOWN")
-        check(any("set cluster.founding to manual" in s.log() for s in servers), "the warning")
 
         new = identity(servers[0])
         wait_for_status(gateway, f"GATEWAY ACCEPT {new}")
