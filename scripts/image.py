@@ -54,24 +54,37 @@ def archive(files: Files, modes: dict[str, int] | None = None) -> bytes:
     return out.getvalue()
 
 
+def rclone_files(sysroot: pathlib.Path) -> Files:
+    """Debian's rclone, through which a backup reaches a bucket, and the C library that it loads."""
+    # Debian 12 has its libraries in /lib, and Debian 13 in /usr/lib.
+    libc, = (path for top in ("lib", "usr/lib") for path in sysroot.glob(f"{top}/*/libc.so.6"))
+    loader, = libc.parent.glob("ld-linux-*.so.?")
+    files = {f"lib/{libc.parent.name}/{name}": (libc.parent / name).read_bytes()
+             for name in ("libc.so.6", "libresolv.so.2")}
+    files[f"{'lib64' if 'x86-64' in loader.name else 'lib'}/{loader.name}"] = loader.read_bytes()
+    files["usr/bin/rclone"] = (sysroot / "usr/bin/rclone").read_bytes()
+    return files
+
+
 def root_file_system(program: pathlib.Path, sysroot: pathlib.Path) -> bytes:
     authorities = sorted(sysroot.glob("usr/share/ca-certificates/mozilla/*.crt"))
     notices = {path.name: path for path in sysroot.glob("notices/*")} | {
         "RELINKING": ROOT / "packaging/RELINKING",
-        "ca-certificates": sysroot / "usr/share/doc/ca-certificates/copyright"}
-    files = {
+        "ca-certificates": sysroot / "usr/share/doc/ca-certificates/copyright",
+        "rclone": sysroot / "usr/share/doc/rclone/copyright"}
+    programs = rclone_files(sysroot) | {"usr/bin/holdfast": program.read_bytes()}
+    files = programs | {
         "data/": b"",
         "etc/group": b"root:x:0:\nholdfast:x:999:\n",
         "etc/passwd": b"root:x:0:0::/:/nonexistent\nholdfast:x:999:999::/data:/nonexistent\n",
         "etc/ssl/certs/ca-certificates.crt": b"\n".join(path.read_bytes() for path in authorities),
         "tmp/": b"",
-        "usr/bin/holdfast": program.read_bytes(),
         "usr/share/doc/holdfast/copyright": (ROOT / "debian/copyright").read_bytes(),
     }
     for name, path in notices.items():
         files[f"usr/share/doc/holdfast/notices/{name}"] = path.read_bytes()
     # A new volume takes its mode from /data, and the server may run as any user.
-    return archive(files, {"data/": 0o777, "tmp/": 0o1777, "usr/bin/holdfast": 0o755})
+    return archive(files, {"data/": 0o777, "tmp/": 0o1777} | dict.fromkeys(programs, 0o755))
 
 
 def digest(content: bytes) -> str:

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Collects the libraries of a static program for one processor: Debian's packages, unpacked into a
-# directory. It needs no root and changes none of this machine's packages.
+# directory. It needs no root and changes none of this machine's packages. The image takes its
+# certificate authorities and rclone from there too.
 # Usage: scripts/sysroot.sh amd64|arm64 TRIPLET DIRECTORY C++-COMPILER
 # DEBIAN_MIRROR replaces http://deb.debian.org.
 set -euo pipefail
@@ -31,7 +32,7 @@ unpack_packages() {
   echo '#clear APT::Update; #clear DPkg;' >apt.conf
   apt_get -c apt.conf update --error-on=any
   apt_get install -y --download-only --no-install-recommends "${linked[@]}" \
-    ca-certificates doctest-dev
+    ca-certificates rclone doctest-dev
   for package in archives/*.deb; do dpkg-deb -x "$package" "$root"; done
 }
 

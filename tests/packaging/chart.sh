@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 missing() { echo "chart.sh: $*" >&2; exit 2; }
 [ "$(id -u)" = 0 ] || missing "namespaces need root: sudo env PATH=\"\$PATH\" $0"
-"$here/../../scripts/deps.sh" --test iproute2 nodejs npm python3-yaml
+"$here/../../scripts/deps.sh" --test iproute2 nodejs npm python3-yaml rclone
 
 export PYTHONPATH=$here/../integration
 if command -v micromamba >/dev/null; then

@@ -1,6 +1,7 @@
 """The Helm chart: what it renders, and its pods under clients that record every acknowledged
 write. Operators' commands are taken from the chart's notes. Run it through chart.sh."""
 import contextlib
+import http.client
 import itertools
 import json
 import re
@@ -14,6 +15,7 @@ import time
 from control_plane import ControlPlane, is_ready
 from fixtures.certificates import Authority
 from fixtures.harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
+from fixtures.http_port import bearer
 from pods import CHART, NAMES, Kube, expand, make_network, render
 
 LONGEST_PAUSE = 1.0
@@ -433,6 +435,31 @@ def add_tls_secret(kube):
     kube.secrets["tls"] = {name: (kube.directory / name).read_text()
                            for name in ("tls.crt", "tls.key", "ca.crt")}
     return authority.context(name=None)
+
+
+def test_the_backup_pod_backs_up_and_the_dashboard_has_its_own_password():
+    with Kube() as kube:
+        release = Release(kube, "holdfast")
+        kube.helm("holdfast", SMALL)
+        kube.wait_ready()
+        with release.connect(kube.endpoints("holdfast")[0], timeout=30) as client:
+            client("SET", "key", "kept")
+        place = "rclone:store:/tmp/live"
+        kube.secrets["keys"] = {"RCLONE_CONFIG_STORE_TYPE": "local"}
+        kube.helm("holdfast", f"backup.to={place}", "backup.secret=keys")
+        backup = kube.jobs["holdfast-backup"]
+        with release.connect(kube.endpoints("holdfast")[0], timeout=30) as client:
+            client("SET", "later", "too")
+            wait_for("the backup's report",
+                     lambda: b"restorable_to_ms" in client("INFO", "health"), 120)
+        backup.stop()
+        backup.execute("holdfast", "verify", place)
+
+        pod = kube.pods["holdfast-1"]
+        for key, status in ("http-password", 200), ("password", 401):
+            with contextlib.closing(http.client.HTTPConnection(pod.address, 9380)) as page:
+                page.request("GET", "/metrics", headers=bearer(kube.secrets["holdfast"][key]))
+                check_equal(page.getresponse().status, status, key)
 
 
 def test_a_group_with_tls():

@@ -222,7 +222,7 @@ def stop_container(podman):
 
 def test_image_runs_as_any_user_with_a_secret():
     for image in DIST.glob("holdfast-image-*.tar"):
-        check(image.stat().st_size < 25e6, image)
+        check(image.stat().st_size < 50e6, image)
     with podman_with_image() as podman, tempfile.NamedTemporaryFile("w") as secret:
         print("sesame", file=secret, flush=True)
         os.chmod(secret.name, 0o644)
@@ -245,6 +245,17 @@ def test_the_image_for_a_registry_has_every_processor():
 def test_image_runs_the_demo():
     with podman_with_image() as podman:
         podman("run", "--rm", "--network=host", *limits(), "holdfast", "demo")
+
+
+def test_image_backs_up_through_rclone():
+    with podman_with_image() as podman:
+        start_container(podman, "--user=65532", "--tmpfs=/tmp",
+                        "--env=RCLONE_CONFIG_STORE_TYPE=local")
+        with Client(6380) as client:
+            client("SET", "a", 1)
+        for command in "backup", "verify":
+            podman("exec", "server", "holdfast", command, "rclone:store:/tmp/backup")
+        stop_container(podman)
 
 
 def test_image_holds_ten_times_its_memory():

@@ -1,7 +1,8 @@
 """As much of Kubernetes as it takes to run the chart: pods with their rendered arguments,
 environment, user, volumes and probes, each with a network namespace and a new address for each
-life; a name server; a service; jobs; and the StatefulSet controller's order of work. Pods have two
-addresses, but as with a service of one family, the name server knows only the IPv4 one.
+life; a name server; a service; jobs; the backup; and the StatefulSet controller's order of work.
+Pods have two addresses, but as with a service of one family, the name server knows only the IPv4
+one.
 
 Waits are shortened: probes run every 50 ms, a dead pod leaves the service at once, preStop lasts
 0.3 s, and minReadySeconds 1 s. StatefulSets are updated one after the other.
@@ -93,6 +94,8 @@ class Pod:
         self.env = dict(IMAGE_ENV)
         fields = {"metadata.name": self.name,
                   "metadata.labels['apps.kubernetes.io/pod-index']": str(ordinal)}
+        for source in self.container.get("envFrom", []):
+            self.env |= kube.secrets[source["secretRef"]["name"]]
         for variable in self.container["env"]:
             if "value" in variable:
                 self.env[variable["name"]] = variable["value"]
@@ -190,7 +193,7 @@ class Pod:
         self.ending = True
         time.sleep(0.3)
         self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(self.template["spec"]["terminationGracePeriodSeconds"])
+        code = self.process.wait(self.template["spec"].get("terminationGracePeriodSeconds", 30))
         check(code == 0, f"{self.name} ended with {code}")
         self.vanish()
 
@@ -209,9 +212,10 @@ class Kube:
         self.directory = pathlib.Path(tempfile.mkdtemp())
         (self.directory / "bin").mkdir()
         shutil.copy(BINARY, self.directory / "bin/holdfast")
+        (self.directory / "bin/rclone").symlink_to("/usr/bin/rclone")  # The image has Debian's.
         self.secrets, self.services, self.sets, self.pods = {}, {}, {}, {}
         self.values, self.notes = {}, {}
-        self.jobs = {}  # Each job has one pod, which is not restarted.
+        self.jobs = {}  # Each job or deployment has one pod, which is not restarted.
 
     def __enter__(self):
         return self
@@ -239,7 +243,7 @@ class Kube:
             elif each["kind"] == "StatefulSet":
                 self.sets[name] = each
                 changed.append(name)
-            elif each["kind"] == "Job" and name not in self.jobs:
+            elif each["kind"] in ("Job", "Deployment") and name not in self.jobs:
                 self.jobs[name] = Pod(self, each, 0)
                 self.jobs[name].start()
         self.start([pod for name in changed for pod in self.missing(name)], named)
