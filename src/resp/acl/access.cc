@@ -175,8 +175,8 @@ bool Access::takes_key_from(const Conn& conn) const {
   const bool has_peers =
       options_.mode != Mode::kStandalone || options_.replication != Replication::kNone;
   const bool is_local = conn.peer().is_loopback() || conn.peer().host == conn.local().host;
-  return is_local || !shared_.key.starts_with(kLocalKey) ||
-         (has_peers && options_.cluster_secret.empty());
+  const bool admits_anybody = options_.cluster_secret.empty() || !options_.cluster_require_secret;
+  return is_local || !shared_.key.starts_with(kLocalKey) || (has_peers && admits_anybody);
 }
 
 // The key and the secret stand in for passwords. The secret does so only for shared users.
