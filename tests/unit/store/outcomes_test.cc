@@ -98,9 +98,52 @@ TEST_CASE("outcomes: bounded; who wrote longest ago is forgotten (O3)") {
   }
   CHECK(outcomes.bytes() <= Outcomes::kMaxBytes);
   CHECK(outcomes.clients() < 4000);
-  CHECK(outcomes.find(tag(2, 1, 1)).found == Outcomes::Found::kNothing);
+  CHECK(outcomes.find(tag(2, 1, 1)).found == Outcomes::Found::kForgotten);
+  CHECK(outcomes.find(tag(2, 2, 2)).found == Outcomes::Found::kNothing);
   CHECK(outcomes.find(tag(10'000, 1, 1)).reply == reply);
   CHECK(outcomes.find(tag(1, 10'001, 10'000)).reply == "+OK\r\n");
+}
+
+TEST_CASE("outcomes: a forgotten write never counts as not done, wherever the table goes (O1)") {
+  constexpr uint64_t kClients = 500, kUser = 7, kBytes = 16 << 10;
+  const auto write = [](uint64_t client, uint64_t number) {
+    return WriteTag{WriteTag::kHasOneCounter | 1, client, number, number, kUser};
+  };
+  Outcomes source, restarted, target;
+  for (Outcomes* each : {&source, &restarted, &target}) each->set_max_bytes(kBytes);
+  for (uint64_t client = 1; client <= kClients; ++client) {
+    note(source, write(client, client), ":1\r\n", client);
+  }
+  const auto into = [](Outcomes& other) {
+    return [&other](const Remembered& each) {
+      const std::string bytes = each.encode();
+      Remembered back;
+      REQUIRE(Remembered::decode(bytes, &back));
+      other.note(back, 0);
+    };
+  };
+  source.visit(into(restarted));
+  source.visit_for_move(into(target));
+  for (const Outcomes* each : {&source, &restarted, &target}) {
+    CHECK(each->memory() < kBytes);
+    for (uint64_t client = 1; client <= kClients; ++client) {
+      CAPTURE(client);
+      REQUIRE(each->find(write(client, client)).found != Outcomes::Found::kNothing);
+      REQUIRE(each->find_of_all_users(write(client, client)).size() == 1);
+      REQUIRE(each->newest(write(client, client)).number >= client);
+      REQUIRE(each->find(write(client, kClients + 1)).found == Outcomes::Found::kNothing);
+    }
+    WriteTag of_another_user = write(1, 1);
+    of_another_user.user = kUser + 1;
+    CHECK(each->find(of_another_user).found == Outcomes::Found::kNothing);
+  }
+}
+
+TEST_CASE("outcomes: the new clients of a gateway that counts for each of them may write (O1)") {
+  Outcomes outcomes;
+  outcomes.set_max_bytes(16 << 10);
+  for (uint64_t client = 1; client <= 500; ++client) note(outcomes, tag(client, 9, 9), "+", client);
+  CHECK(outcomes.find(tag(501, 1, 1)).found == Outcomes::Found::kNothing);
 }
 
 TEST_CASE("outcomes: a client that never has its answers is bounded too (O3)") {
