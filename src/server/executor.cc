@@ -8,6 +8,7 @@
 
 #include "base/mutant.h"
 #include "base/reactor/beacon.h"
+#include "base/recycle.h"
 #include "replica/replica.h"
 #include "resp/audit.h"
 #include "resp/protocol/refusals.h"
@@ -377,6 +378,7 @@ void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64
 }
 
 void Executor::every_100ms(int64_t now_ms) {
+  recycle(operands_);  // The next write may be refused, or far off.
   slot_stats_.tick(clock_.mono_ns() / 1'000'000, options_.balance.window_s * 1000);
   if (!tracks_hot_keys() || hot_keys->seconds == 0) return;
   if (std::cmp_less(now_ms - hot_keys->started_ms, hot_keys->seconds * 1000)) return;
@@ -390,9 +392,7 @@ void Executor::trim_logs() {
 }
 
 std::string& Executor::operands() {
-  constexpr size_t kKept = 1 << 20;
-  if (operands_.capacity() > kKept) std::string().swap(operands_);
-  operands_.clear();
+  recycle(operands_, 1 << 20);
   return operands_;
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "base/recycle.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
 #include "server/gateways/shared_keeper.h"
@@ -129,7 +130,7 @@ Route Router::route_of_keys(int db, const Command& command,
       route.crosses_shards = true;
     }
   };
-  found_keys_.clear();
+  recycle(found_keys_);
   if (command.arity_ok(args.size()) && find_keys(command.spec, args, &found_keys_)) {
     for (const FoundKey& found : found_keys_) add(owning_slot(db, slot_of(args[found.index])));
     for (const KeySpec& spec : command.spec.keys) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/recycle.h"
 #include "base/text/parse_number.h"
 #include "server/server.h"
 #include "server/sync/follower.h"
@@ -123,7 +124,7 @@ void Session::resolve(ParsedRequest& parsed, const ParsedRequest* before) {
 bool Session::parse_batch(std::string_view input, size_t* offset) {
   auto& args = server_.batch().args;
   auto& batch = server_.batch().requests;
-  args.clear();
+  recycle(args, 1 << 20);
   batch.clear();
   // Before AUTH each command may change the limits for the next.
   const bool trusted = !front.access().needs_auth(*this);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/recycle.h"
 #include "resp/protocol/append_command.h"
 #include "server/gateways/gateway_link.h"
 
@@ -438,7 +439,7 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
   } else {
     call.sink->on_reply(call, piece, true);
   }
-  kept_.clear();
+  recycle(kept_);
 }
 
 void Backend::close(std::string_view reason) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/recycle.h"
 #include "gateway/gateway.h"
 #include "resp/call.h"
 
@@ -45,7 +46,7 @@ FrontClient::Greeting GatewaySession::greeting() const {
 }
 
 size_t GatewaySession::state_memory() const {
-  return replies.memory() + transaction.queue().bytes.size() + transaction.queue().own_bytes +
+  return replies.memory() + transaction.queue().bytes.capacity() + transaction.queue().own_bytes +
          (subscriber != nullptr ? subscriber->memory() : 0);
 }
 
@@ -85,7 +86,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
     end_request(used);
   }
   while (may_run()) {
-    args.clear();
+    recycle(args);
     size_t at = used;
     const ParserLimits limits{nodes.options().resp_max_bulk_bytes,
                               !front.access().needs_auth(*this)};

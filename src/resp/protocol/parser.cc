@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstring>
 
+#include "base/recycle.h"
 #include "store/object.h"
 
 namespace holdfast {
@@ -251,7 +252,7 @@ RequestParser::Outcome RequestParser::parse_multibulk(std::string_view command, 
     --remaining_;
   }
   for (const Span& span : partial_) args->push_back(command.substr(span.offset, span.size));
-  partial_.clear();
+  recycle(partial_, 4 << 10);  // Each client has a parser.
   *used = resume_;
   resume_ = 0;
   return Outcome::kCommand;

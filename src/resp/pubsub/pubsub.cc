@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/codec.h"
+#include "base/recycle.h"
 #include "resp/client_conn.h"
 #include "store/glob.h"
 #include "store/object.h"
@@ -172,6 +173,7 @@ void PubSub::publish_event(NotifyMask classes, int logical_db, std::string_view 
   if ((classes & mask_of(NotifyClass::kKeyspace)) != 0) {
     event_channel_.assign("__keyspace@").append(db).append("__:").append(key);
     publish(event_channel_, event);
+    recycle(event_channel_);
   }
   if ((classes & mask_of(NotifyClass::kKeyevent)) != 0) {
     event_channel_.assign("__keyevent@").append(db).append("__:").append(event);

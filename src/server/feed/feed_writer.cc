@@ -7,6 +7,7 @@
 #include "base/large_block.h"
 #include "base/log.h"
 #include "base/probe_room.h"
+#include "base/recycle.h"
 #include "base/text/quoted.h"
 #include "resp/command_table.h"
 #include "store/glob.h"
@@ -191,6 +192,7 @@ void FeedWriter::write_messages(Shard& shard) noexcept {
     ended.push_back(message.feed->name);
   }
   messages_.clear();
+  recycle(change_.commands);
   if (!ended.empty()) {
     Feeds left = shard.keyspace().catalog().feeds();
     std::erase_if(left, [&ended](const Feed& feed) {
@@ -351,6 +353,7 @@ bool FeedWriter::tell(Shard& shard, const Message& message) {
   put_varint(operands_, fields);
   operands_ += pairs;
   shard.emit(Effect::edit(EffectType::kStreamAdd, feed.db, key, operands_));
+  recycle(operands_);
 
   StreamTrim trim;
   trim.strategy = StreamTrim::kMaxLength;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/recycle.h"
 #include "base/text/quoted.h"
 #include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
@@ -128,7 +129,7 @@ void CommittedCommands::take(size_t most, int* db, std::string* out) {
 
 void CommittedCommands::take_entry(const EntryHeader& header, std::string_view entry, int* db,
                                    std::string* out) {
-  commands_.clear();
+  commands_.clear();  // of an entry that ran out of memory
   int count = 0;
   const Status read = read_checked_effects(entry, shard_.keyspace(), [&](const Effect& effect) {
     count += put(effect, header.seq, db);
@@ -138,6 +139,7 @@ void CommittedCommands::take_entry(const EntryHeader& header, std::string_view e
   if (!notes_.empty()) out->append(std::exchange(notes_, {}));
   if (count > 1) append_command(out, {"MULTI"});
   out->append(commands_);
+  recycle(commands_);
   if (count > 1) append_command(out, {"EXEC"});
 }
 

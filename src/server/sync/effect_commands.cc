@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/recycle.h"
 #include "base/text/double_text.h"
 #include "json/text.h"
 #include "search/definition.h"
@@ -223,7 +224,7 @@ void EffectCommands::end(Words words) {
   }
   append_command(out_, words_);
   ++count_;
-  words_.clear();
+  recycle(words_);
   made_.clear();
 }
 

@@ -167,7 +167,7 @@ bool Follower::gather(bool more, std::string* part) {
   *part += std::string_view(gathered_).substr(gathered_sent_, kPartBytes);
   gathered_sent_ += kPartBytes;
   if (gathered_sent_ < gathered_.size()) return true;
-  gathered_ = {};
+  std::string().swap(gathered_);
   return false;
 }
 
@@ -256,6 +256,7 @@ std::string Follower::as_commands(std::string_view part) {
     append_command(&commands, key.words);
   }
   unread_.erase(0, unread_.size() - input.size());
+  if (unread_.capacity() > 4 * std::max(unread_.size(), kPartBytes)) unread_.shrink_to_fit();
   return commands;
 }
 

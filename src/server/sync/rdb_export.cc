@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/recycle.h"
 #include "replica/shard.h"
 #include "server/sync/effect_commands.h"
 #include "server/sync/follower_modules.h"
@@ -83,7 +84,7 @@ bool RdbExport::take(std::string* out) {
   crc_ = crc64(part_, crc_);
   if (ends) put_fixed(part_, crc_);
   out->append(part_);
-  part_.clear();
+  recycle(part_, 1 << 20);
   return !ends;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/net/write_rest.h"
+#include "base/recycle.h"
 #include "base/text/quoted.h"
 #include "base/types.h"
 #include "resp/protocol/append_command.h"
@@ -144,7 +145,7 @@ IoResult SourceConn::give(char* out, size_t capacity) {
   std::memcpy(out, made_.data() + given_, size);
   given_ += size;
   if (given_ == made_.size()) {
-    made_.clear();
+    recycle(made_, 4 * kReadBytes);
     given_ = 0;
   }
   if (loads_ || !made_.empty() || !raw_.empty()) call_soon();
@@ -310,6 +311,7 @@ void SourceConn::keep(std::string_view bytes) {
 void SourceConn::consume(size_t size) {
   keep(std::string_view(raw_).substr(0, size));
   raw_.erase(0, size);
+  if (raw_.capacity() > 4 * std::max(raw_.size(), kReadBytes)) raw_.shrink_to_fit();
 }
 
 bool SourceConn::take_some() {
