@@ -94,7 +94,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   };
   reactor.add_turn_end(lifetime_.guard([this] { turn_end(); }));
   if (hooks_.whole_server != nullptr) whole_server_ = *hooks_.whole_server;
-  clients().memory().measure_with(hooks_.memory_used);
+  clients().memory().measure_with(hooks_.memory_used, hooks_.process.usable_memory_bytes);
   clients().number_from(2 * kHalfOfNumbers + others_.number(), 2 * kHalfOfNumbers);
   run_after(kTickMs, [this] { every_100ms(); });
 }

@@ -14,6 +14,16 @@ namespace {
 constexpr char kTlsHandshake = 0x16;  // no request begins so
 constexpr std::string_view kClosedByClient = "the client closed the connection";
 
+// While it runs, a request or transaction is copied into the data, the log and the engine's
+// buffers.
+constexpr size_t kCopiesOfRequest = 3;
+
+// Free memory is looked at only each time that a client's requests have grown by some amount.
+bool has_grown_much(size_t before, size_t bytes) {
+  constexpr size_t kStepBytes = 256 << 10;
+  return bytes / kStepBytes > before / kStepBytes;
+}
+
 }  // namespace
 
 ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn)
@@ -117,11 +127,13 @@ IoResult ClientConn::read_more(std::string_view* input) {
     return result;
   }
   // As the argument arrives, not on the client's word alone.
-  const size_t most = std::clamp(had, kBuffer, size_t{1} << 20);
+  const size_t most = std::clamp(had, kBuffer, kReadPerTurn);
   const size_t room = wanted > had ? std::min(wanted - had, most) : kBuffer;
   // Address space for further arguments spares a copy, but `ulimit -v` may make it scarce.
+  // It also covers the read that passes the limit, which would otherwise copy the whole buffer.
   constexpr size_t kArguments = 16;
-  const size_t reserved = std::min(kArguments * std::max(had, wanted), query_buffer_limit());
+  const size_t reserved =
+      std::min(kArguments * std::max(had, wanted), query_buffer_limit() + kReadPerTurn);
   char* place = nullptr;
   try {
     place = buffer_.room(room, reserved);
@@ -172,7 +184,7 @@ void ClientConn::on_readable() {
     drop_input(input, closing() ? input.size() : used);
     if (has_claim() || !buffer_.empty()) claim_room(used);
     if (parser_.bytes_wanted() > 0) buffer_.sum(parser_.bulk_at(), parser_.bulk_bytes());
-    if (query_buffer_over_limit()) return;
+    if (!buffer_.empty() && query_buffer_over_limit(result.bytes)) return;
     if (buffer_.size() + counted_.all > 0 || bytes >= Output::kChunkBytes) count_memory();
     // A short read means that the socket is empty: do not ask again.
     if (result.bytes < Clients::kReadBufferBytes / 2 && parser_.bytes_wanted() == 0) break;
@@ -200,8 +212,24 @@ void ClientConn::end_input() {
 
 size_t ClientConn::query_buffer_limit() const { return clients_.options().resp_query_buffer_bytes; }
 
-bool ClientConn::query_buffer_over_limit() {
+std::string_view ClientConn::refusal_of_queue(size_t before, size_t bytes) {
+  if (bytes > query_buffer_limit()) return "ERR this transaction is too large";
+  if (!has_grown_much(before, bytes)) return {};
+  count_memory();
+  return clients_.memory().has_free(kCopiesOfRequest * bytes)
+             ? ""
+             : "OOM this transaction needs more memory than is free: split it";
+}
+
+// A large string is never copied. Intake bounds how many smaller requests arrive at a time.
+bool ClientConn::query_buffer_over_limit(size_t added) {
   const size_t bytes = buffer_.size() + parser_.partial_arguments() * sizeof(std::string_view);
+  largest_bulk_ = std::max(largest_bulk_, parser_.bulk_bytes());
+  if (bytes > Allowance::kUnasked && has_grown_much(bytes - added, bytes) &&
+      !clients_.memory().has_free(kCopiesOfRequest * (bytes - std::min(bytes, largest_bulk_)))) {
+    evict("there is no memory for its request");
+    return true;
+  }
   if (bytes <= query_buffer_limit()) return false;
   ++clients_.stats.query_buffer_closed;
   log_warning("client closed: its query buffer is over resp.query_buffer_bytes",
@@ -213,6 +241,7 @@ bool ClientConn::query_buffer_over_limit() {
 // Keeps what is behind the first `used` bytes of `input` (the shared buffer or buffer_ itself).
 void ClientConn::drop_input(std::string_view input, size_t used) {
   input_bytes_ = 0;
+  if (used > 0) largest_bulk_ = 0;
   if (used == input.size()) {
     buffer_.clear();  // an idle client costs no buffer
   } else if (input.data() == buffer_.data()) {

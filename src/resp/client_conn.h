@@ -77,6 +77,8 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   virtual size_t state_memory() const { return 0; }
   // A client that has sent more, and cannot run it, is closed.
   virtual size_t query_buffer_limit() const;
+  // Why a transaction that has grown from `before` to `bytes` is refused; empty if it is not.
+  std::string_view refusal_of_queue(size_t before, size_t bytes);
   virtual ClientFacts facts() const = 0;
 
   void count_memory() final;
@@ -203,14 +205,15 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   void note_reading(int64_t now_ms);
   bool does_nothing() const;
   void drop_input(std::string_view input, size_t used);
-  bool query_buffer_over_limit();
+  bool query_buffer_over_limit(size_t added);
 
   Clients& clients_;
   const uint64_t id_;
   std::unique_ptr<Conn> conn_;
   const int64_t created_ms_;
-  InputBuffer buffer_;      // an unfinished or not yet parsed request
-  size_t input_bytes_ = 0;  // that process() is at
+  InputBuffer buffer_;       // an unfinished or not yet parsed request
+  size_t input_bytes_ = 0;   // that process() is at
+  size_t largest_bulk_ = 0;  // the longest argument in buffer_ that was seen unfinished
 
   bool input_ended_ = false;  // the client sends no more
   bool closing_ = false;

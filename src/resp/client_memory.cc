@@ -33,6 +33,15 @@ bool ClientMemory::has_own_limit(ClientClass of) const {
          limit.soft_seconds > usual.soft_seconds;
 }
 
+// The processes of one server share their container. Each also needs room for what `used_` does not
+// see: the program, and the allocator's free pages.
+bool ClientMemory::has_free(uint64_t bytes) const {
+  constexpr uint64_t kUnseenBytes = 48 << 20;
+  if (usable_ == 0 || !used_) return true;
+  const uint64_t share = usable_ / options_.machine_processes;
+  return used_() + bytes <= share - std::clamp(kUnseenBytes, share / 16, share / 4);
+}
+
 void ClientMemory::count_all() {
   largest_ = 0;
   for (const auto& [id, client] : clients_) client->count_memory();

@@ -73,8 +73,14 @@ class ClientMemory {
   // All references outlive the object.
   ClientMemory(Reactor& reactor, const Options& options) : reactor_(reactor), options_(options) {}
 
-  // `used` tells the memory of the whole process. Without it, the process counts as full.
-  void measure_with(std::function<uint64_t()> used) { used_ = std::move(used); }
+  // `used` tells the memory of the whole process. Without it, the process counts as full. `usable`
+  // is the memory of the machine or container, or 0 if that is not known.
+  void measure_with(std::function<uint64_t()> used, uint64_t usable = 0) {
+    used_ = std::move(used);
+    usable_ = usable;
+  }
+  // Whether the process can take so many more bytes without being killed. This is slow to find out.
+  bool has_free(uint64_t bytes) const;
   bool has_own_limit(ClientClass of) const;
 
   void add(uint64_t id, Client& client) { clients_.emplace(id, &client); }
@@ -155,6 +161,7 @@ class ClientMemory {
   Reactor& reactor_;
   const Options& options_;
   std::function<uint64_t()> used_;
+  uint64_t usable_ = 0;
   std::map<uint64_t, Client*> clients_;
   Amount sum_;
   std::shared_ptr<UnreadReplies> unread_ = std::make_shared<UnreadReplies>();

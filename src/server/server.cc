@@ -46,7 +46,7 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
       start_wall_ms_(reactor.clock().wall_ms()) {
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
-  front_.clients().memory().measure_with(hooks_.memory_used);
+  front_.clients().memory().measure_with(hooks_.memory_used, hooks_.process.usable_memory_bytes);
   if (hooks_.gateway_clients != nullptr) {
     front_.clients().memory().share_replies_with(hooks_.gateway_clients->memory());
   }

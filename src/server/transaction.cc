@@ -2,7 +2,6 @@
 #include "server/transaction.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "base/text/plain_text.h"
 #include "resp/front.h"
@@ -20,10 +19,15 @@ bool is_set_with_get(const Command& command, std::span<const std::string_view> a
 
 std::string_view Transaction::keep(std::string_view bytes) {
   if (bytes.empty()) return {};
-  if (arena_ == nullptr) arena_ = std::make_unique<std::pmr::monotonic_buffer_resource>();
-  auto* copy = static_cast<char*>(arena_->allocate(bytes.size(), 1));
-  std::memcpy(copy, bytes.data(), bytes.size());
-  return {copy, bytes.size()};
+  constexpr size_t kLeastBlock = 1000, kMostBlock = 60 << 10;
+  if (blocks_.empty() || blocks_.back().capacity() - blocks_.back().size() < bytes.size()) {
+    // A long argument leaves little room behind it: just enough for the next command's key.
+    const size_t usual = std::clamp(block_bytes_, kLeastBlock, kMostBlock);
+    blocks_.emplace_back().reserve(bytes.size() > usual / 8 ? bytes.size() + kLeastBlock : usual);
+    block_bytes_ += blocks_.back().capacity();
+  }
+  std::string& block = blocks_.back().append(bytes);
+  return std::string_view(block).substr(block.size() - bytes.size());
 }
 
 void Transaction::queue(const Command& command, std::span<const std::string_view> args,
@@ -46,7 +50,7 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
 }
 
 size_t Transaction::memory() const {
-  return argument_bytes_ + args_.capacity() * sizeof(std::string_view) +
+  return block_bytes_ + args_.capacity() * sizeof(std::string_view) +
          commands_.capacity() * sizeof(Queued) + watches.size() * sizeof(WatchedKeys::Watch);
 }
 
@@ -55,11 +59,15 @@ void Transaction::end() {
   crosses_slots_ = returns_values_ = false;
   slot_ = Route::kNoSlot;
   flags_ = 0;
-  argument_bytes_ = 0;
+  drop_commands();
+}
+
+void Transaction::drop_commands() {
+  argument_bytes_ = block_bytes_ = 0;
   // Swapped, not cleared: a large queue leaves nothing behind.
   std::vector<Queued>().swap(commands_);
   std::vector<std::string_view>().swap(args_);
-  arena_.reset();
+  std::vector<std::string>().swap(blocks_);
 }
 
 std::string denial_at_exec(FrontClient& client, const Command& command,

@@ -1,11 +1,10 @@
 // Transaction: what one session has queued since MULTI, and the keys that it watches.
 //
 // The server runs the queue as one command (EXEC): one entry in the log, one hold of all replies.
-// Arguments are copied once, when they are queued, into an arena that is freed with the queue.
+// Arguments are copied once, when they are queued, into blocks that are freed with the queue.
 #pragma once
 
 #include <cstdint>
-#include <memory_resource>
 #include <optional>
 #include <span>
 #include <string>
@@ -49,9 +48,12 @@ class Transaction {
   bool may_fail_half_way() const {
     return returns_values_ && commands_.size() > 1 && (flags_ & (kWrite | kMayReplicate)) != 0;
   }
-  // Bytes of the queued arguments, and of what keeps them.
+  // Bytes of the queued arguments; those with their views; and all that is allocated.
   size_t argument_bytes() const { return argument_bytes_; }
+  size_t queued_bytes() const { return argument_bytes_ + args_.size() * sizeof(std::string_view); }
   size_t memory() const;
+  // Frees the commands, because EXEC is going to run nothing. Their slot and flags stay known.
+  void drop_commands();
   // Forgets the queue. What is watched is the registry's to forget.
   void end();
 
@@ -91,7 +93,8 @@ class Transaction {
   size_t argument_bytes_ = 0;
   std::vector<Queued> commands_;
   std::vector<std::string_view> args_;
-  std::unique_ptr<std::pmr::monotonic_buffer_resource> arena_;
+  std::vector<std::string> blocks_;  // They have the arguments, and never outgrow their capacity.
+  size_t block_bytes_ = 0;
 };
 
 // Calls visit(command, args, database) for each command of the queue or, without a queue, for the

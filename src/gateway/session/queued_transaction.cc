@@ -77,6 +77,7 @@ void QueuedTransaction::unwatch() {
 
 void QueuedTransaction::discard() {
   replies_.pay_queued();
+  std::string().swap(queue_.bytes);  // The assignment would keep its capacity.
   queue_ = {};
   client_.in_multi = client_.multi_refused = false;
   unwatch();
@@ -92,10 +93,9 @@ void QueuedTransaction::add(ClientRequest& request) {
     return refuse("ERR '" + command.full_name +
                   "' is not possible inside a transaction through a gateway: send it before MULTI");
   }
-  if (queue_.bytes.size() + queue_.own_bytes + request.raw.size() >
-      nodes_.options().resp_query_buffer_bytes) {
-    return refuse("ERR this transaction is too large");
-  }
+  const size_t before = queue_.bytes.size() + queue_.own_bytes;
+  const std::string_view no_room = client_.refusal_of_queue(before, before + request.raw.size());
+  if (!no_room.empty()) return refuse(no_room);
   if (plan.trait == Trait::kSelect) {
     queue_.selected = parse_database(request.args[1]).value_or(queue_.selected);
   } else if (!plan.in_multi) {
@@ -122,7 +122,11 @@ void QueuedTransaction::add(ClientRequest& request) {
   }
   std::ranges::move(request.scripts, std::back_inserter(queue_.scripts));
   if (queue_.slot < 0) queue_.slot = slots.first;
-  queue_.bytes.append(request.raw);
+  if (client_.multi_refused) {  // EXEC is going to run nothing.
+    std::string().swap(queue_.bytes);
+  } else {
+    queue_.bytes.append(request.raw);
+  }
   queue_.writes = queue_.writes || (plan.writes && plan.trait != Trait::kSelect);
   queue_.runs_scripts = queue_.runs_scripts || command.has(kNoMandatoryKeys);
   queue_.publishes = queue_.publishes || plan.trait == Trait::kPublish;

@@ -214,8 +214,18 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   if (watches) transaction().watcher = gateway->watcher_name(number);
   if (goes_into_queue(command, number)) {
     request.number = number;  // it is EXEC's
+    const size_t before = transaction().queued_bytes();
     transaction().queue(command, args, route, multi_refused);
-    reply.simple("QUEUED");
+    // Unlike refuse(), this keeps the number, so an EXEC that has run before gets its stored reply.
+    const std::string_view no_room =
+        source == nullptr ? refusal_of_queue(before, transaction().queued_bytes()) : "";
+    if (no_room.empty()) {
+      reply.simple("QUEUED");
+    } else {
+      transaction().drop_commands();
+      reply.error(front.note_refusal(*this, &command, no_room));
+      front.stats().calls.count_error(reply.last_error_code());
+    }
     return finish_reply(nullptr, start, {});
   }
   if (watches) number = {};

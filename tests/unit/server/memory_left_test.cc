@@ -83,11 +83,110 @@ TEST_CASE("memory left: the commands of a transaction share one bound") {
   CHECK(reply.find("-OOM ") != std::string::npos);
 }
 
+TEST_CASE("memory left: a transaction whose reply outgrows it changes nothing") {
+  InContainer server;
+  CommandFixture& f = server.f;
+  const std::vector<std::vector<std::string>> middles = {
+      {"GET", "k"},
+      {"GETEX", "k"},
+      {"SET", "k", "other", "NX", "GET"},
+      {"EVAL", "return redis.call('get', 'k')", "0"}};
+  for (const std::vector<std::string>& middle : middles) {
+    CAPTURE(middle[0]);
+    f.run({"MULTI"});
+    f.run({"DECR", "a"});
+    for (int i = 0; i < 200; ++i) f.run(middle);
+    f.run({"INCR", "b"});
+    CHECK(f.run({"EXEC"}).starts_with("-EXECABORT Transaction undone because of command "));
+    CHECK(f.run({"EXISTS", "a", "b"}) == ":0\r\n");
+  }
+}
+
+TEST_CASE("memory left: a transaction that cannot be undone runs to its end") {
+  InContainer server;
+  CommandFixture& f = server.f;
+  f.run({"MULTI"});
+  f.run({"SWAPDB", "1", "2"});
+  f.run({"DECR", "a"});
+  for (int i = 0; i < 2000; ++i) f.run({"GET", "k"});
+  f.run({"INCR", "b"});
+  const std::string reply = f.run({"EXEC"});
+  CHECK(reply.starts_with("*2003\r\n+OK\r\n:-1\r\n"));
+  CHECK(reply.ends_with("ask for less at a time\r\n:1\r\n"));
+  CHECK(f.run({"EXISTS", "a", "b"}) == ":2\r\n");
+}
+
+TEST_CASE("memory left: a script that runs out of it changes nothing, or says that it may have") {
+  InContainer server;
+  CommandFixture& f = server.f;
+  const std::string many = "local t = {} for i = 1, 200 do t[i] = 'k' end redis.call('decr', 'a') ";
+  const std::string values = "for i = 1, 200 do t[i] = redis.call('get', 'k') end return t";
+  for (const std::string& rest : {values, std::string("redis.call('mget', unpack(t))"),
+                                  std::string("local s = 'x' for i = 1, 26 do s = s .. s end")}) {
+    CAPTURE(rest);
+    CHECK(f.run({"EVAL", many + rest, "0"}).starts_with("-"));
+    CHECK(f.run({"EXISTS", "a"}) == ":0\r\n");
+  }
+  const std::string swap = "redis.call('swapdb', 1, 2) ";
+  CHECK(f.run({"EVAL", many + swap + values, "0"}).starts_with("-UNKNOWN "));
+}
+
+TEST_CASE("memory left: a write whose reply outgrows it has taken nothing out" *
+          doctest::test_suite("slow")) {
+  InContainer server;
+  CommandFixture& f = server.f;
+  std::vector<std::string> fields = {"HGETDEL", "hash", "FIELDS", "200"};
+  for (int i = 0; i < 200; ++i) {
+    const std::string name = std::to_string(i), value = name + std::string(100'000, 'v');
+    f.run({"RPUSH", "list", value});
+    f.run({"SADD", "set", value});
+    f.run({"ZADD", "zset", name, value});
+    f.run({"HSET", "hash", name, value});
+    f.run({"XADD", "stream", "*", "f", value});
+    fields.push_back(name);
+  }
+  f.run({"XGROUP", "CREATE", "stream", "g", "0"});
+  for (const std::vector<std::string>& write : std::vector<std::vector<std::string>>{
+           {"LPOP", "list", "200"},
+           {"LMPOP", "1", "list", "RIGHT", "COUNT", "199"},
+           {"SPOP", "set", "199"},
+           {"SPOP", "set", "200"},
+           {"ZPOPMIN", "zset", "200"},
+           {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"},
+           fields}) {
+    CAPTURE(write[0]);
+    CHECK(f.run(write).substr(0, 80).contains(" memory"));
+  }
+  CHECK(f.run({"LLEN", "list"}) + f.run({"SCARD", "set"}) + f.run({"ZCARD", "zset"}) +
+            f.run({"HLEN", "hash"}) ==
+        ":200\r\n:200\r\n:200\r\n:200\r\n");
+  CHECK(f.run({"XPENDING", "stream", "g"}).starts_with("*4\r\n:0\r\n"));
+}
+
+TEST_CASE("memory left: a transaction is refused before it could no longer run") {
+  InContainer server;
+  CommandFixture& f = server.f;
+  server.used = kContainer / 16 * 15 - (4 << 20);
+  const auto queue = [&f](int commands) {
+    std::string replies;
+    f.run({"MULTI"});
+    for (int i = 0; i < commands; ++i) replies += f.run({"SET", "a", std::string(100'000, 'v')});
+    return replies;
+  };
+  CHECK(queue(30).contains("-OOM this transaction"));
+  CHECK(f.run({"EXEC"}).starts_with("-EXECABORT "));
+  CHECK(f.run({"EXISTS", "a"}) == ":0\r\n");
+  CHECK(!queue(10).contains("-"));
+  CHECK(f.run({"EXEC"}).starts_with("*10\r\n"));
+}
+
 TEST_CASE("memory left: a reply that shares a large value needs none, but a script does" *
           doctest::test_suite("slow")) {
   InContainer server;
   constexpr size_t kLarge = 20 << 20;
+  server.used = 0;
   server.f.run({"SET", "large", std::string(kLarge, 'v')});
+  server.used = kContainer;
   CHECK(server.f.run({"GET", "large"}).size() > kLarge);
   const std::vector<std::string> script = {"EVAL", "return #redis.call('get', 'large')", "0"};
   CHECK(server.f.run(script).find("not enough memory") != std::string::npos);
