@@ -42,7 +42,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=servers.ROOT / "build") as directory:
         def start(processes: int, port: int) -> servers.Rival:
             sets = [f"machine.processes={processes}", f"resp.port={port}", f"data.dir=at-{port}",
-                    "reactor.poll_us=0", "threads.network=0"]
+                    "reactor.poll_us=0", "threads.network=0", "gateway.ordered=no"]
             command = [str(given.program.resolve()), str(servers.ROOT / "conf/standalone.yaml"),
                        *(word for each in sets for word in ("--set", each))]
             return servers.Rival(f"holdfast-{port}", command, port, pathlib.Path(directory))

@@ -209,7 +209,9 @@ def start(options: argparse.Namespace, directory: pathlib.Path) -> list[Target]:
         group = Group(directory, sets, gateways=True)
         targets.append(Target("group", group.gateways[group.port], group.nodes))
     if "cluster" in options.shapes:
-        targets.append(ClusterTarget(Cluster(directory, sets), options.seed))
+        # With a round trip for each slot, the cluster would hold up the writes of all targets.
+        cluster = Cluster(directory, [*sets, "gateway.ordered=no"])
+        targets.append(ClusterTarget(cluster, options.seed))
     redis = start_redis(directory, more=["--maxmemory", limit, "--maxmemory-policy", "allkeys-lru",
                                          *DEFRAG])
     return [*targets, Target("redis", redis.port, [redis])]

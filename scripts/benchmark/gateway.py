@@ -41,13 +41,15 @@ OWN = [
     ("SET P=1", ["-t", "set"], 0.05),
     ("GET P=1", ["-t", "get"], 0.1),
 ]
+# By default, a pipeline in a cluster takes a round trip for each slot, which hides all other costs.
+UNORDERED = "gateway.ordered=no"
 ALONE = [("SET P=16", ["-t", "set", "-P", "16"], 0.5), ("GET P=16", ["-t", "get", "-P", "16"], 0.5)]
 
 
 def start_gateway(directory: pathlib.Path, store: Rival, sets: Sequence[str] = (),
                   name: str = "gateway", program: pathlib.Path = HOLDFAST) -> Rival:
     port = free_port()
-    settings = [f"resp.port={port}", f"gateway.seeds=127.0.0.1:{store.port}", *sets]
+    settings = [f"resp.port={port}", f"gateway.seeds=127.0.0.1:{store.port}", UNORDERED, *sets]
     return Rival(name, [str(program), str(ROOT / "conf/cluster/gateway.yaml"),
                         *[x for s in settings for x in ("--set", s)]], port, directory)
 
@@ -89,7 +91,7 @@ def local_cluster(options: argparse.Namespace, directory: pathlib.Path,
     where = ["--dir", str(directory / f"cluster-{shards}")]
     size = ["--coordinators", "1", "--storage", "3", "--gateways", "1", "--shards", str(shards),
             "--replicas", "3", "--base-port", str(base)]
-    sets = [x for s in options.holdfast_set for x in ("--set", s)]
+    sets = [x for s in [UNORDERED, *options.holdfast_set] for x in ("--set", s)]
     done = subprocess.run([*script, "start", *where, *size, *sets], capture_output=True, text=True)
     if done.returncode != 0:
         fail(f"the cluster did not start: {done.stderr}")

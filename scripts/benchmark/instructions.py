@@ -49,7 +49,8 @@ def start_cluster(directory: pathlib.Path, program: pathlib.Path, name: str) -> 
     joins = f"cluster.coordinators=1=127.0.0.1:{link}/{coordinator.port}"
     node = start(directory, program, f"{name}-node", "cluster/storage.yaml",
                  [data, joins, f"cluster.listen=127.0.0.1:{free_port()}"])
-    gateway = start(directory, program, f"{name}-gateway", "cluster/gateway.yaml", [joins])
+    gateway = start(directory, program, f"{name}-gateway", "cluster/gateway.yaml",
+                    [joins, "gateway.ordered=no"])  # Round trips would hide the commands' work.
     deadline = time.monotonic() + 120
     while any(gateway.cli("SET", tag, "ready").strip() != "OK" for tag in "abc"):
         if time.monotonic() > deadline:

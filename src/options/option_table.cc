@@ -457,8 +457,8 @@ const OptionSpec kTable[] = {
      "yes: MGET, MSET, DEL and their like are split by slot, which is faster but not atomic, and "
      "suits a cache. no: they are atomic over all shards."},
     {yes_no(&O::gateway_declared_keys), "gateway.declared_keys", "", "", kRuntime,
-     "yes: in a cluster, a script or function keeps its place in a pipeline only for the keys that "
-     "it declares, which is faster. no: it keeps its place for all keys."},
+     "Matters only without gateway.ordered. yes: a script or function keeps its place in a "
+     "pipeline only for the keys that it declares, which is faster. no: for all keys."},
     {yes_no(&O::gateway_ordered), "gateway.ordered", "", "", kRuntime,
      "yes: in a cluster, all commands of a pipeline take effect in order, which costs a round trip "
      "each time the slot changes. no: only those on the same key do."},

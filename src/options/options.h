@@ -213,7 +213,7 @@ struct Options {
   int64_t gateway_retry_ms = 10000;
   bool gateway_split = false;
   bool gateway_declared_keys = false;
-  bool gateway_ordered = false;
+  bool gateway_ordered = true;
   bool gateway_standalone = false;
   uint64_t gateway_queue_bytes = 64ULL << 20;  // that wait on one connection
   uint16_t sentinel_port = 0;                  // 0: none

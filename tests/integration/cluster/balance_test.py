@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from fixtures.cluster import STEADY, Cluster
+from fixtures.cluster import STEADY, UNORDERED, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, main, run, wait_for
 
 THOROUGH = os.environ.get("HOLDFAST_THOROUGH") == "1"
@@ -88,7 +88,7 @@ def check_rests(cluster):
 
 
 def three_nodes(settings=QUICK):
-    return Cluster(*settings, coordinators=1, gateways=1, shards=3, replicas=1)
+    return Cluster(*settings, UNORDERED, coordinators=1, gateways=1, shards=3, replicas=1)
 
 
 def test_large_slots_are_spread():

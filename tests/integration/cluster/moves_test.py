@@ -13,7 +13,7 @@ import threading
 import time
 
 from fixtures import load
-from fixtures.cluster import STEADY, Cluster
+from fixtures.cluster import STEADY, UNORDERED, Cluster
 from fixtures.growing import Nodes, attempt
 from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports,
                               main, wait_for)
@@ -149,7 +149,7 @@ def test_what_clients_of_other_slots_notice():
     from and to their shards. HOLDFAST_MOVE_ROUNDS: of 80 MB, also at a rate that spares them."""
     thorough = "HOLDFAST_MOVE_ROUNDS" in os.environ
     keys = 20_000 if thorough else 5000
-    with Cluster(STEADY, f"engine.wal_bytes={512 if thorough else 128}mb", shards=2,
+    with Cluster(STEADY, UNORDERED, f"engine.wal_bytes={512 if thorough else 128}mb", shards=2,
                  gateways=1) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=60) as c:
@@ -222,7 +222,7 @@ def test_whoever_is_killed_the_moves_go_on():
 
 
 def test_commands_on_all_keys_miss_none_that_move():
-    with Cluster(gateways=1, shards=2, gateway_ports=True) as cluster:
+    with Cluster(UNORDERED, gateways=1, shards=2, gateway_ports=True) as cluster:
         cluster.whole()
         ordered(cluster, "MOVE", 2, "0-16383")  # from now on gateways know that slots move
         for gateway in cluster.gateways():

@@ -12,7 +12,7 @@ import time
 import redis
 from redis.cluster import RedisCluster
 
-from fixtures.cluster import Cluster
+from fixtures.cluster import UNORDERED, Cluster
 from fixtures.harness import BINARY, Skipped, check, info, main, run, wait_for
 from fixtures.node_packages import NODE_DIRECTORY, install
 from fixtures.shapes import Shape
@@ -97,8 +97,8 @@ def change(shape, counters, n):
 def test_no_client_notices_changes():
     if missing := install():
         raise Skipped(missing)
-    with Cluster("cluster.move_rate=64mb", "cluster.failure_timeout_ms=5000", coordinators=1,
-                 storage=3, gateways=1, shards=2) as cluster:
+    with Cluster("cluster.move_rate=64mb", "cluster.failure_timeout_ms=5000", UNORDERED,
+                 coordinators=1, storage=3, gateways=1, shards=2) as cluster:
         cluster.healthy()
         new = cluster.grow()
         print(run(BINARY, "rebalance", "--wait", "--port", str(cluster.ports["c1"])), end="")

@@ -232,9 +232,9 @@ def test_idle_workers_on_several_shards_write_nothing(cluster):
         check_equal(c.error("BLMOVE", *lists, "LEFT", "UP", 1), "ERR syntax error")
 
 
-def test_an_option_keeps_the_order_of_a_whole_pipeline(cluster):
+def test_a_pipeline_keeps_its_order_over_shards(cluster):
     job, queue, _ = (tag + "ordered" for tag in cluster.tags)
-    with clients(cluster, 2) as (producer, worker), setting(worker, "gateway.ordered"):
+    with clients(cluster, 2) as (producer, worker):
         with stopped(cluster, 1):
             producer.send_raw(producer.encode("SET", job, 1) + producer.encode("RPUSH", queue, job))
             check_equal(worker("BLPOP", queue, 0.3), None, "a job without its body")

@@ -7,7 +7,7 @@ import random
 import re
 import subprocess
 
-from fixtures.cluster import PATIENT, Cluster
+from fixtures.cluster import PATIENT, UNORDERED, Cluster
 from fixtures.harness import Client, Server, check, check_equal, main, promise, run, wait_for
 
 LIMIT_MB = 48
@@ -82,7 +82,7 @@ def send_all(client, commands):
 
 def test_every_copy_keeps_to_the_limit():
     hashes, keys = 1000, 2 * KEYS // 4
-    with Cluster(f"memory.limit={LIMIT_MB}mb", "engine.wal_bytes=64mb", PATIENT,
+    with Cluster(f"memory.limit={LIMIT_MB}mb", "engine.wal_bytes=64mb", PATIENT, UNORDERED,
                  shards=2, gateways=1) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=60) as c:
@@ -299,7 +299,8 @@ def test_a_cache_evicts_what_was_not_used():
 
 def evicts_evenly(nodes):
     with Cluster(f"memory.limit={LIMIT_MB}mb", "memory.policy=allkeys-lru", "engine.wal_bytes=64mb",
-                 PATIENT, coordinators=1, storage=nodes, shards=3, gateways=1) as cluster:
+                 PATIENT, UNORDERED, coordinators=1, storage=nodes, shards=3,
+                 gateways=1) as cluster:
         cluster.whole()
 
         def keys_within(limit_mb):
@@ -330,7 +331,8 @@ def test_a_cluster_evicts_evenly_when_its_nodes_have_unequal_numbers_of_copies()
 
 
 def test_a_restarted_node_has_no_tables_for_slots_of_other_shards():
-    with Cluster(PATIENT, coordinators=1, storage=1, shards=3, replicas=1, gateways=1) as cluster:
+    with Cluster(PATIENT, UNORDERED, coordinators=1, storage=1, shards=3, replicas=1,
+                 gateways=1) as cluster:
         cluster.whole()
 
         def table_bytes():

@@ -1,9 +1,9 @@
-"""Which scripts and functions of a pipeline wait for its commands in other slots."""
+"""Without gateway.ordered: which scripts and functions wait for commands in other slots."""
 import contextlib
 
 import pytest
 
-from fixtures.cluster import STEADY, Cluster
+from fixtures.cluster import STEADY, UNORDERED, Cluster
 from fixtures.harness import check, check_equal, main, wait_for
 
 STAYS = "local key, n = KEYS[1], ARGV[1] return redis.call('incrby', key, n)"
@@ -13,7 +13,7 @@ LEAVES = "redis.call('incr', KEYS[1]) return redis.call('getset', ARGV[2], 'func
 @pytest.fixture(scope="module")
 def cluster():
     """The keys b, c and a are in its shards 1, 2 and 3, each at a node of its own."""
-    with Cluster(STEADY, coordinators=1, gateways=1, shards=3, replicas=1) as made:
+    with Cluster(STEADY, UNORDERED, coordinators=1, gateways=1, shards=3, replicas=1) as made:
         made.whole()
         yield made
 

@@ -28,6 +28,7 @@ struct World {
             &remembered) {
     options.resp_port = 7000;
     options.gateway_retry_ms = 3000;
+    options.gateway_ordered = false;  // A client's commands are then at both nodes at once.
     gateway = std::make_unique<Gateway>(sim.reactor, sim.net, sim.random, options, GatewayHooks{});
     REQUIRE(gateway->listen().ok());
     give_map();

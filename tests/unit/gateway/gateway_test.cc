@@ -39,6 +39,7 @@ struct World {
   explicit World(uint64_t queue_bytes = 64 << 20) {
     options.resp_port = 7000;
     options.gateway_queue_bytes = queue_bytes;
+    options.gateway_ordered = false;  // A client's commands are then at both nodes at once.
     GatewayHooks hooks;
     hooks.on_suspect = [this](ShardId shard, NodeId node) { suspects.emplace_back(shard, node); };
     gateway = std::make_unique<Gateway>(sim.reactor, sim.net, sim.random, options, hooks);

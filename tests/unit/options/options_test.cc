@@ -161,7 +161,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"gateway.retry_ms", "100"},
       {"gateway.split", "yes"},
       {"gateway.declared_keys", "yes"},
-      {"gateway.ordered", "yes"},
+      {"gateway.ordered", "no"},
       {"gateway.standalone", "yes"},
       {"gateway.queue_bytes", "1048576"},
       {"sentinel.port", "26379"},
