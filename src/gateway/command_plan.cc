@@ -69,10 +69,10 @@ constexpr PlanRow kRows[] = {
     {"json.mset", split(Merge::kOk, true, 3)},
 
     {"ft._list", every_slot(Merge::kUnion, false)},
-    {"ft.tagvals", every_slot(Merge::kUnion, false)},
+    {"ft.tagvals", as(Trait::kChecked, every_slot(Merge::kUnion, false))},
 
     {"dbsize", as(Trait::kAsksOne, every_slot(Merge::kSum, false))},
-    {"keys", every_slot(Merge::kConcat, false)},
+    {"keys", as(Trait::kChecked, every_slot(Merge::kConcat, false))},
     {"randomkey", every_slot(Merge::kRandom, false)},
     {"flushall", flushes()},
     {"flushdb", flushes()},

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -13,6 +14,12 @@ namespace holdfast::search {
 void Indexes::changed(DbId db, std::string_view key) {
   if (db != db_) return;
   for (const auto& [name, index] : by_name_) index->note_changed(key);
+}
+
+bool Indexes::may_cover(DbId db, std::string_view key) const {
+  if (db != keyspace_.physical(0)) return false;
+  const auto covers = [key](const auto& each) { return each.second->definition()->covers(key); };
+  return version_ != keyspace_.catalog().indexes_version() || std::ranges::any_of(by_name_, covers);
 }
 
 void Indexes::emptied(DbId db, const SlotRange& slots) {

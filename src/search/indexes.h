@@ -37,6 +37,8 @@ class Indexes final : private KeyWatcher {
   // Null if there is none of that name or alias. It lives until the next call of this or of
   // catch_up().
   Index* find(std::string_view name);
+  // False only if no index can have this key.
+  bool may_cover(DbId db, std::string_view key) const;
   // Does the work that writers have to wait for: Index::sweep() and Index::catch_up(). False: some
   // is left. Here and in work(), the indexes take turns, so that none can starve another.
   bool catch_up(const std::function<bool()>& has_time);

@@ -85,7 +85,7 @@ void Server::join_transactions() {
   branch_client_->user = &source_user_;
   branch_client_->settings.name = kGatewayName;
   cross_shard_ = std::make_unique<CrossShard>(
-      reactor_, shards_, hooks_,
+      reactor_, shards_, hooks_, indexing_,
       BranchRunner::Host{*this, reactor_, hooks_, executor_, router_, memory_, admission_,
                          watched_keys_, *branch_client_, *branch_client_},
       CrossShard::Hooks{[this] { locks_released(); }, [this] { serve_ready_keys(); }});

@@ -10,6 +10,7 @@
 #include "gateway/nodes/refusal.h"
 #include "gateway/session/merge.h"
 #include "resp/protocol/reply_framer.h"
+#include "server/cross_shard/checked_read.h"
 
 namespace {
 
@@ -63,5 +64,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   holdfast::merge_scan(input, 1, 2);
   std::vector<holdfast::SlotRange> slots;
   holdfast::answer_within(input, &slots);
+  if (const auto answer = holdfast::StampsAnswer::parse(input)) {
+    if (!holdfast::StampsAnswer::parse(answer->reply())) std::abort();
+  }
+  if (const auto check = holdfast::ReadCheck::parse(input)) {
+    if (!holdfast::ReadCheck::parse(check->text())) std::abort();
+  }
   return 0;
 }

@@ -25,12 +25,13 @@ namespace {
 // A search may take long, so it goes apart. Any of these commands may be sent twice, because a node
 // that has done its part already only says so.
 Async<std::optional<std::string>> ask_every_slot(GatewaySession& session, CommandArgs args,
-                                                 Merge merge) {
+                                                 Merge merge, Trait trait = Trait::kNone) {
   const CommandPlan plan{.route = CommandRoute::kAll,
                          .merge = merge,
                          .waits = true,
                          .writes = false,
-                         .every_slot = true};
+                         .every_slot = true,
+                         .trait = trait};
   std::string question;
   append_command(&question, args);
   std::string answer = co_await session.ask_primaries(std::move(question), plan);
@@ -42,7 +43,8 @@ Async<std::optional<std::string>> ask_every_slot(GatewaySession& session, Comman
 // Nothing if the command has been answered with an error.
 template <typename Part>
 Async<std::optional<std::vector<Part>>> ask_for_parts(GatewaySession& session, CommandArgs args) {
-  const std::optional<std::string> answer = co_await ask_every_slot(session, args, Merge::kConcat);
+  const std::optional<std::string> answer =
+      co_await ask_every_slot(session, args, Merge::kConcat, Trait::kChecked);
   if (!answer) co_return std::nullopt;
   std::vector<Part> parts;
   ReplyCursor cursor(*answer);

@@ -20,6 +20,7 @@
 #include "gateway/nodes/refusal.h"
 #include "gateway/nodes/wire_chunks.h"
 #include "resp/command.h"
+#include "server/cross_shard/checked_read.h"
 
 namespace holdfast {
 
@@ -65,6 +66,7 @@ struct Fanout {
   uint64_t generation = 0;  // of the topology, when the first parts were sent
   bool within = false;      // each part names its slots (WITHIN)
   size_t not_seen = 0;      // the slots that earlier parts missed have been asked for again
+  std::unique_ptr<CheckedRead> read;  // see Trait::kChecked
 };
 
 // What a connection of a session's own is for. A session has at most one of each kind to a node.

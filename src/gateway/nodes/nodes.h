@@ -22,6 +22,7 @@
 #include "gateway/nodes/shared_links.h"
 #include "gateway/nodes/topology.h"
 #include "gateway/nodes/write_series.h"
+#include "server/cross_shard/checked_read.h"
 
 namespace holdfast {
 
@@ -63,6 +64,7 @@ class Nodes {
   NearestCopies nearest{topology, context.options, hash_of(tag_name, 0)};
   WriteSeries series;
   Trial trial;
+  ShardStamps stamps;                // the newest that any client's CheckedRead has learned
   MessageWay published_at;           // where the last PUBLISH of any client went
   std::vector<FoundKey> found_keys;  // a buffer that one command at a time uses
 

@@ -53,6 +53,11 @@ NodeCall& Fanouts::add_part(Fanout& fanout, SlotId slot) {
 void Fanouts::ask_all(Fanout& fanout, bool fails_fast) {
   fanout.generation = nodes_.topology.generation();
   if (fanout.plan.every_slot && nodes_.are_holdfast() && !mutant(Mutant::kFlushWhatIsServed)) {
+    if (fanout.read == nullptr && fanout.plan.trait == Trait::kChecked &&
+        nodes_.topology.spans_shards() && nodes_.topology.map().allows(StoreFormat::kOf04)) {
+      fanout.read = std::make_unique<CheckedRead>(random_.next(), nodes_.stamps);
+    }
+    if (fanout.read != nullptr) fanout.read->begin_round();
     return ask_within(fanout, {{0, kSlotCount - 1}});
   }
   fanout.within = false;
@@ -89,7 +94,8 @@ void Fanouts::ask_within(Fanout& fanout, const std::vector<SlotRange>& slots) {
   for (const auto& [node, of_node] : of_nodes) {
     NodeCall& call = add_part(fanout, of_node[0].first);
     if (spans) call.pace = Pace::kLong;
-    delivery_.send(call, encode_command({"WITHIN", slots_text(of_node)}) + fanout.request);
+    const std::string within = slots_text(of_node) + (fanout.read ? fanout.read->text() : "");
+    delivery_.send(call, encode_command({"WITHIN", within}) + fanout.request);
   }
 }
 
@@ -121,7 +127,13 @@ void Fanouts::on_all_parts(Fanout& fanout) {
       return ask_all(fanout);
     }
   }
-  const std::string reply = merge(fanout, answers);
+  const auto verdict = fanout.read ? fanout.read->judge(answers) : CheckedRead::Verdict();
+  if (verdict.asks_again) {
+    free_parts(fanout);
+    return ask_all(fanout);
+  }
+  const std::string reply =
+      verdict.error.empty() ? merge(fanout, answers) : std::string(verdict.error);
   free_parts(fanout);
   delivery_.record(whole);
   replies_.take_piece(whole, reply);

@@ -92,6 +92,8 @@ class Participant {
   // REQUIRES: the shard serves, as for what follows.
   void receive(NodeId from, ShardStep& step);
   void tick(const Excused& excused);
+  // Lets all who wait for locks look again, as when a branch has ended.
+  void grant_soon();
 
   // The home's own branch needs no pledge, because its effects go into the decision's entry.
   bool has(const AttemptId& attempt, const Serial& branch) const;
@@ -136,7 +138,6 @@ class Participant {
   void emit_settled(const Branch& branch, const Effect& effect);
   void end_pledge(Branch& branch, bool commits);
   void erase(Branch& branch);
-  void grant_soon();
   ShardStep step_of(const AttemptId& attempt, ShardStep::Body body) const {
     return {attempt, shard_.id(), std::move(body)};
   }

@@ -2,18 +2,24 @@
 #include "server/commands/within.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "server/cross_shard/cross_shard.h"
 #include "server/server.h"
 
 namespace holdfast {
 
 void take_slots(Session& session, std::string_view text) {
   auto slots = std::make_unique<std::vector<SlotRange>>();
-  const bool parsed = parse_slots(text, slots.get());
+  const size_t end = std::min(text.find(ReadCheck::kSeparator), text.size());
+  std::optional<ReadCheck> check = ReadCheck::parse(text.substr(end));
+  const bool parsed =
+      parse_slots(text.substr(0, end), slots.get()) && (check || end == text.size());
   size_t count = 0;  // Repeated ranges would make the next command take any time and memory.
   for (const SlotRange& range : *slots) count += size_t{1} + range.last - range.first;
   if (!parsed || count > kSlotCount) return session.close_now("slots that are none");
   session.request.slots = std::move(slots);
+  session.request.check = check ? std::make_shared<ReadCheck>(std::move(*check)) : nullptr;
 }
 
 Within find_within(const CommandContext& c, std::vector<SlotRange>* elsewhere) {
@@ -45,6 +51,15 @@ std::optional<Within> begin_within(CommandContext& c) {
   }
   c.reply.array(2);
   c.reply.bulk(slots_text(elsewhere));
+  const ReadCheck* check = c.origin.request.check.get();
+  if (check == nullptr || c.server.cross_shard() == nullptr) return here;
+  const bool of_indexes = (c.command.spec.categories & kCatSearch) != 0;
+  CheckOutcome checked = c.server.cross_shard()->check_read(*check, here.shards, of_indexes);
+  if (!checked.instead.empty()) {
+    c.reply.output().append(checked.instead);
+    return {};
+  }
+  here.hold = std::move(checked.hold);
   return here;
 }
 

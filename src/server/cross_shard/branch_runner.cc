@@ -23,12 +23,17 @@ bool has_command(const ShardCall& call) {
   return call.kind <= ShardCall::kRunWithLent || call.kind == ShardCall::kReadAll;
 }
 
+// A ReadCheck may follow them.
+std::string_view slots_named_by(const ShardCall& call) {
+  return std::string_view(call.effects).substr(0, call.effects.find(ReadCheck::kSeparator));
+}
+
 // SCAN needs only the slot of its cursor.
 bool has_slots_of(const ShardCall& call, Shard& shard, const Shards& shards) {
   std::vector<SlotRange> slots;
-  if (!parse_slots(call.effects, &slots) || slots.empty()) return false;
+  if (!parse_slots(slots_named_by(call), &slots) || slots.empty()) return false;
   if (call.db != 0 || call.words[0] == "scan") return shards.serving(slots[0].first) == &shard;
-  return call.effects == slots_text(ranges_of(shards.slots_of(shard)));
+  return slots_named_by(call) == slots_text(ranges_of(shards.slots_of(shard)));
 }
 
 void emit_all(Shard& shard, std::string_view effects) {
@@ -354,6 +359,12 @@ void BranchRunner::read_all(CommandContext& outer, const ShardCall& call, Drafts
     uint64_t cursor = 0;
     return parse_cursor(digits, &cursor) && cursor != 0 ? ScanCursor::slot_of(cursor) : otherwise;
   };
+  CheckOutcome checked;
+  if (const auto check = ReadCheck::parse(call.effects.substr(slots_named_by(call).size()))) {
+    checked = check_read_(*check, &outer.shard());
+    result->reply = checked.instead;
+    if (!checked.instead.empty()) return;
+  }
   const bool scans = call.words[0] == "scan";
   SlotRange passed = kAllSlots;
   if (!scans) drafts.restore_slots(outer.shard(), call.db, passed);

@@ -5,14 +5,17 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/allowance.h"
 #include "replica/transactions/participant.h"
 #include "server/admission.h"
+#include "server/cross_shard/checked_read.h"
 #include "server/executor.h"
 #include "server/memory_limit.h"
 #include "server/watched_keys.h"
@@ -43,7 +46,10 @@ class BranchRunner {
     CallOrigin& origin;
   };
 
-  explicit BranchRunner(const Host& host) : host_(host) {}
+  using CheckRead = std::function<CheckOutcome(const ReadCheck&, Shard*)>;
+
+  BranchRunner(const Host& host, CheckRead check_read)
+      : host_(host), check_read_(std::move(check_read)) {}
 
   // See Participant::Hooks.
   bool prepare(Shard& shard, std::span<const ShardCall> calls, Participant::Preparing& state) const;
@@ -66,6 +72,7 @@ class BranchRunner {
   const Command* command_of(const ShardCall& call) const;
 
   const Host host_;
+  const CheckRead check_read_;
   bool may_start_over_ = false;  // The trial ends at a cold page, and is made again.
   std::string tried_;            // the effects of the call that is being tried
   const Allowance::Spare spare_ = spare_for_replies(host_.executor, host_.node);

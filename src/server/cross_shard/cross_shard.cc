@@ -5,8 +5,10 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/text/quoted.h"
+#include "server/search/indexing.h"
 
 namespace holdfast {
 namespace {
@@ -35,8 +37,16 @@ CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
           {.prepare = std::bind_front(&BranchRunner::prepare, &all.runner_, std::ref(shard)),
            .run = std::bind_front(&BranchRunner::run, &all.runner_, std::ref(shard)),
            .serves = [&all, &shard](SlotId slot) { return all.shards_.serving(slot) == &shard; },
-           .settled = [&all](BranchWork& work) { all.runner_.publish(work); },
-           .wake = all.hooks_.wake,
+           .settled =
+               [&all, &shard](BranchWork& work) {
+                 all.count_settlement(shard, work);
+                 all.runner_.publish(work);
+               },
+           .wake =
+               [&all, &shard] {
+                 if (!all.held_back_.expired()) shard.locks().hold_back(kAllSlots);
+                 all.hooks_.wake();
+               },
            .found_locked =
                [&all](const LockedKey& key) {
                  all.queued_keys_.count(key.name, all.reactor_.clock().mono_ns());
@@ -44,12 +54,14 @@ CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
       home(all.reactor_.clock(), shard, sender, participant) {}
 
 CrossShard::CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node,
-                       const BranchRunner::Host& runner, Hooks hooks)
+                       Indexing& indexing, const BranchRunner::Host& runner, Hooks hooks)
     : reactor_(reactor),
       shards_(shards),
       node_(node),
       front_(runner.client.front),
-      runner_(runner),
+      indexing_(indexing),
+      runner_(runner, [this](const ReadCheck& check,
+                             Shard* shard) { return check_read(check, {&shard, 1}, false); }),
       hooks_(std::move(hooks)),
       links_{
           .owner = [this](SlotId slot) { return owner(slot); },
@@ -154,6 +166,9 @@ void CrossShard::tick_later() {
   if (std::exchange(ticks_, true)) return;
   reactor_.run_after(kTickMs, lifetime_.guard([this, since_ns = reactor_.clock().mono_ns()] {
     ticks_ = false;
+    std::erase_if(probes_, [now_ns = reactor_.clock().mono_ns()](const auto& each) {
+      return each.second.until_ns < now_ns;
+    });
     // If the tick is late, this node was busy itself, and could neither ask nor listen.
     const Excused excused = [this, passed_ns = reactor_.clock().mono_ns() - since_ns](NodeId node) {
       return node_.is_delayed(node) ? passed_ns : std::max<int64_t>(passed_ns - kLateNs, 0);
@@ -169,6 +184,68 @@ void CrossShard::tick_later() {
       }
     }
   }));
+}
+
+// --- reads of all keys ---
+
+void CrossShard::count_settlement(Shard& shard, const BranchWork& work) {
+  Sides& sides = *sides_.at(&shard);
+  ++sides.settlements;
+  if (shard.keyspace().catalog().indexes().empty()) return;
+  const search::Indexes& indexes = indexing_.of(shard);
+  visit_effects(work.effects, shard.keyspace(), [&](const Effect& effect) {
+    if (indexes.may_cover(effect.db, effect.key.bytes)) sides.last_indexed = sides.settlements;
+  });
+}
+
+// Only the stamps make a read true (T15). Holding back just lets it succeed, so a probe may lapse.
+CheckOutcome CrossShard::check_read(const ReadCheck& check, std::span<Shard* const> shards,
+                                    bool of_indexes) {
+  constexpr int64_t kProbeNs = kNsPerSecond;
+  StampsAnswer answer;
+  bool has_changed = false;
+  for (Shard* shard : shards) {
+    HF_ASSERT(shard->serves());
+    const Sides& sides = *sides_.at(shard);
+    const Catalog& catalog = shard->keyspace().catalog();
+    const ShardStamp now{shard->epoch(), std::max(catalog.shaped_at(), catalog.indexes_at()),
+                         sides.settlements};
+    answer.stamps[shard->id()] = now;
+    const auto known = check.stamps.find(shard->id());
+    if (known != check.stamps.end() && known->second.epoch == now.epoch &&
+        known->second.shaped_at == now.shaped_at &&
+        known->second.settlements >= (of_indexes ? sides.last_indexed : sides.settlements)) {
+      continue;
+    }
+    has_changed = true;
+    answer.is_busy = answer.is_busy || !shard->locks().holders().empty();
+  }
+  if (check.probes) {
+    probes_[check.reader] = {hold_back(), reactor_.clock().mono_ns() + kProbeNs};
+    return {answer.reply(), nullptr};
+  }
+  auto probe = probes_.extract(check.reader);
+  return {has_changed ? answer.reply() : std::string(), probe ? probe.mapped().hold : nullptr};
+}
+
+// A shard's locks forget this with each look, so the participant's `wake` renews it.
+HoldBack CrossShard::hold_back() {
+  for (Shard* shard : shards_.served()) shard->locks().hold_back(kAllSlots);
+  tick_later();
+  if (HoldBack hold = held_back_.lock()) return hold;
+  HoldBack hold(this, lifetime_.guard([this](const CrossShard*) {
+    reactor_.post(lifetime_.guard([this] { let_go(); }));
+  }));
+  held_back_ = hold;
+  return hold;
+}
+
+// Requests that have yet to begin can go on only when the participants' look has ended.
+void CrossShard::let_go() {
+  for (const Shard* shard : shards_.served()) {
+    if (!shard->failed()) sides_.at(shard)->participant.grant_soon();
+  }
+  reactor_.post(lifetime_.guard(hooks_.wake));
 }
 
 // --- for operators ---

@@ -8,17 +8,22 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
+#include <string>
 #include <vector>
 
 #include "base/lifetime.h"
 #include "base/problem.h"
 #include "replica/transactions/home.h"
 #include "server/cross_shard/branch_runner.h"
+#include "server/cross_shard/checked_read.h"
 #include "server/cross_shard/queued_keys.h"
 #include "server/cross_shard/request_group.h"
 #include "server/server_hooks.h"
 
 namespace holdfast {
+
+class Indexing;
 
 class CrossShard {
  public:
@@ -32,7 +37,7 @@ class CrossShard {
   };
 
   // All references outlive this.
-  CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node,
+  CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node, Indexing& indexing,
              const BranchRunner::Host& runner, Hooks hooks);
 
   Home& home(const Shard& shard) { return sides_.at(&shard)->home; }
@@ -40,6 +45,9 @@ class CrossShard {
   void serving_changed(Shard& shard);
   void committed(const Shard& shard);
   void receive(NodeId from, std::string_view step);
+  // For a read of all keys of these shards, in the turn in which it reads (checked_read.h).
+  // `of_indexes`: it shows only keys that are in an index. REQUIRES: the shards serve.
+  CheckOutcome check_read(const ReadCheck& check, std::span<Shard* const> shards, bool of_indexes);
   // The node is ending, and sends nothing more.
   void stop() { lifetime_.end(); }
 
@@ -54,6 +62,12 @@ class CrossShard {
     StepSender sender;
     Participant participant;
     Home home;
+    uint64_t settlements = 0;
+    uint64_t last_indexed = 0;  // the newest of those that changed a key of an index
+  };
+  struct Probe {
+    HoldBack hold;
+    int64_t until_ns = 0;
   };
 
   ShardId owner(SlotId slot) const;
@@ -62,11 +76,15 @@ class CrossShard {
   void deliver(NodeId from, ShardStep& step);
   void after_steps(const Shard& shard);
   void tick_later();
+  void count_settlement(Shard& shard, const BranchWork& work);
+  HoldBack hold_back();
+  void let_go();
 
   Reactor& reactor_;
   Shards& shards_;
   const ServerHooks& node_;
   Front& front_;
+  Indexing& indexing_;
   BranchRunner runner_;
   const Hooks hooks_;
   Lifetime lifetime_;
@@ -75,6 +93,8 @@ class CrossShard {
   std::vector<ShardStep> own_steps_;  // on their way to a shard of this node
   RequestGroup::Line line_;
   QueuedKeys queued_keys_;
+  std::weak_ptr<void> held_back_;
+  std::map<uint64_t, Probe> probes_;  // by reader, until its read comes
   bool ticks_ = false;
 };
 

@@ -278,7 +278,8 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   const bool defers =
       drops_reply && (command.has(kWrite) || command.has(kMayReplicate)) && calls.may_defer();
   Reply reply = command.on_all_keys()
-                    ? calls.read_all_keys(command, args, c.random(), host_.only_here)
+                    ? calls.read_all_keys(command, args, c.random(), host_.only_here,
+                                          host_.node.cluster_map()->allows(StoreFormat::kOf04))
                     : calls.run(command, args, defers);
   stuck_ = stuck_ || calls.stuck();
   return reply;

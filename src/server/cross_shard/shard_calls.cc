@@ -12,6 +12,7 @@
 #include "resp/protocol/reply_framer.h"
 #include "server/commands/data/collection_scan.h"
 #include "server/cross_shard/branch_runner.h"
+#include "server/cross_shard/checked_read.h"
 #include "server/cross_shard/obstacles.h"
 #include "store/scan_cursor.h"
 #include "store/types/stream/stream_id.h"
@@ -165,8 +166,19 @@ ShardId ShardCalls::shard_with_most(const std::vector<LockedKey>& keys, ShardId 
   return std::ranges::max_element(bytes, {}, [](const auto& each) { return each.second; })->first;
 }
 
+bool ShardCalls::read_shards(Words words, const std::map<ShardId, std::string>& slots,
+                             std::string_view check, std::vector<std::string_view>* replies) {
+  replies->clear();
+  for (const auto& [shard, text] : slots) {
+    const CallResult* result =
+        call(shard, ShardCall::kReadAll, {}, words, text + std::string(check));
+    if (result != nullptr) replies->push_back(result->reply);
+  }
+  return replies->size() == slots.size();
+}
+
 ShardCalls::Reply ShardCalls::read_all_keys(const Command& command, Words args, Random& random,
-                                            const Shards* only_here) {
+                                            const Shards* only_here, bool may_check) {
   std::vector<std::string_view> words(args.begin(), args.end());
   words[0] = command.spec.name;
   if (words[0] == "scan") return scan(words, only_here);
@@ -183,11 +195,21 @@ ShardCalls::Reply ShardCalls::read_all_keys(const Command& command, Words args, 
   }
   if (words[0] == "dbsize" && how_.db == 0) return count_keys(words, slots);
   std::vector<std::string_view> replies;
-  for (const auto& [shard, text] : slots) {
-    const CallResult* result = call(shard, ShardCall::kReadAll, {}, words, text);
-    if (result != nullptr) replies.push_back(result->reply);
+  if (may_check && words[0] == "keys" && slots.size() > 1) {
+    // Each run has to make the same calls, so these rest on nothing but the attempt's own results.
+    ShardStamps stamps;
+    CheckedRead read(hash_of(attempt_.id().text(), 0), stamps);
+    CheckedRead::Verdict verdict{.asks_again = true};
+    while (verdict.asks_again) {
+      if (!need(read_shards(words, slots, read.begin_round(), &replies))) return {};
+      verdict = read.judge(replies);
+    }
+    // A script cannot try again by itself, but its gateway can send it again.
+    if (verdict.error.starts_with("-TRYAGAIN")) attempt_.fail(first_of(verdict.error).text);
+    if (!verdict.error.empty()) return std::string(verdict.error);
+  } else if (!read_shards(words, slots, {}, &replies)) {
+    return {};
   }
-  if (replies.size() < slots.size()) return {};
   int64_t count = 0;
   std::string keys;
   for (const std::string_view reply : replies) {

@@ -38,8 +38,10 @@ class ShardCalls {
   // `defers`: nobody needs the reply, so it may be a stand-in. may_defer() must allow that.
   Reply run(const Command& command, Words args, bool defers = false);
   // For KEYS, SCAN, DBSIZE and RANDOMKEY. A node's own client sees only the shards that `only_here`
-  // serves, as it does outside of such a request. Null means all shards.
-  Reply read_all_keys(const Command& command, Words args, Random& random, const Shards* only_here);
+  // serves, as it does outside of such a request. Null means all shards. `may_check`: all nodes
+  // know a CheckedRead.
+  Reply read_all_keys(const Command& command, Words args, Random& random, const Shards* only_here,
+                      bool may_check);
   // Whether the client of that name still watches the keys.
   std::optional<bool> check_watch(std::string_view watcher, Words keys);
   // The command's further calls depend on a result that has not come. Calls of later commands would
@@ -68,6 +70,9 @@ class ShardCalls {
   Reply move_member(Words args);
   Reply pop_first(const Command& command, Words args, const std::vector<FoundKey>& found);
   Reply read_streams(Words args, const std::vector<FoundKey>& found);
+  // Returns false until all replies have come.
+  bool read_shards(Words words, const std::map<ShardId, std::string>& slots, std::string_view check,
+                   std::vector<std::string_view>* replies);
   Reply count_keys(Words words, const std::map<ShardId, std::string>& all_slots);
   Reply scan(std::vector<std::string_view> words, const Shards* only_here);
   const CallResult* size_of(const LockedKey& key);

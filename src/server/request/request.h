@@ -20,6 +20,7 @@ namespace holdfast {
 
 class CrossShardRequest;
 class Preparation;
+struct ReadCheck;
 class Shard;
 
 enum class BlockReason : uint8_t {
@@ -80,6 +81,7 @@ struct NodeRequest {
   WriteTag number;      // TAG
   bool guards = false;  // The number came by BEFORE, and names a write that must not have run.
   std::unique_ptr<const std::vector<SlotRange>> slots;  // WITHIN; null: all that are served here
+  std::shared_ptr<const ReadCheck> check;               // that came with those slots, if any
 
   Budget budget;
   int64_t came_ns = 0;  // when it was read

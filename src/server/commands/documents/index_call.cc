@@ -78,6 +78,7 @@ bool IndexCall::open(const std::function<std::string()>& missing, uint16_t key_f
   std::optional<Within> within = begin_on_indexes(c_);
   if (!within) return false;
   shards_ = std::move(within->shards);
+  if (within->hold != nullptr) progress_->hold = std::move(within->hold);
   for (const Shard* shard : shards_) {
     search::Index* index = c_.server.indexing().find(*shard, c_.args[1]);
     if (index == nullptr) return refuse(c_, missing());

@@ -52,6 +52,7 @@ struct IndexProgress : CallProgress {
   std::vector<Epoch> epochs;       // of the shards, when the aggregator began
   std::optional<ColdReads> reads;  // of the next values
   std::optional<KeyWalk> walk;
+  HoldBack hold;  // see CheckOutcome
 };
 
 // The shards of a command on indexes. Nothing, and the error is replied, if it cannot run here.
