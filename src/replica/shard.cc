@@ -333,7 +333,7 @@ bool Shard::checkpoint_due() const {
   if (options_.is_device) {
     return kept_log_.frees_room_now() && replica_->core().durable() >= kept_log_.trimmed_to();
   }
-  if (has_others() && engine_.found_damage()) return true;
+  if (engine_.found_damage()) return true;
   const ReplicaCore& core = replica_->core();
   if (has_others() || (core.role() == Role::kFenced && committed_.last.seq < core.last().seq)) {
     if (std::min(committed_.last.seq, core.durable()) <= kept_log_.retired_.seq) return false;

@@ -145,8 +145,8 @@ std::vector<Problem> DiskEngine::problems() const {
     found.push_back(
         {"log-full", "the log in " + directory_ + " has no room for writes: " + why_log_is_full()});
   }
-  if (scrub_ != nullptr && scrub_->report().damaged_records > 0) {
-    found.push_back({"damaged-records", std::to_string(scrub_->report().damaged_records) +
+  if (scrub_ != nullptr && scrub_->report().known_damage() > 0) {
+    found.push_back({"damaged-records", std::to_string(scrub_->report().known_damage()) +
                                             " records in " + directory_ +
                                             " are damaged: ENGINE SCRUB names them"});
   }
@@ -162,15 +162,16 @@ EngineStats DiskEngine::stats() const {
   stats.flushes = wal_->stats().flushes;
   stats.flush_ns_last = wal_->stats().flush_ns_last;
   stats.flush_ns_max = wal_->stats().flush_ns_max;
-  stats.damaged_records = scrub_->report().damaged_records;
+  stats.damaged_records = scrub_->report().known_damage();
   return stats;
 }
 
 // --- scrub ---
 
 Status DiskEngine::start_scrub(uint64_t bytes_per_second) {
-  if (scrub_->report().running) return Status::unavailable("a scrub is running");
-  scrub_->start(bytes_per_second);
+  const ScrubReport& report = scrub_->report();
+  if (report.running && report.requested) return Status::unavailable("a scrub is running");
+  scrub_->start(bytes_per_second, true);
   return {};
 }
 

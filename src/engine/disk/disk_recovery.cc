@@ -367,9 +367,12 @@ Status DiskEngine::start_writing(const WalScan& scan) {
   ring_blocks_ = ring;
   if (ends) wal_->end_ring(ring);
   if (grows) start_growth(identity, room);
-  scrub_ = std::make_unique<Scrub>(reactor_, *data_,
-                                   Scrub::Hooks{[this] { return finishing_; },
-                                                [this](const Done& done) { check_anchors(done); }});
+  Scrub::Hooks hooks{[this] { return finishing_; },
+                     [this](const Done& done) { check_anchors(done); },
+                     [this](ShardId shard, Seq from, Seq to, const LogRead& done) {
+                       fetch_log(shard, from, to, kSegmentBlocks * kBlock, done);
+                     }};
+  scrub_ = std::make_unique<Scrub>(reactor_, *data_, logs_, std::move(hooks));
   look_around();
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "engine/log_group.h"
 
 namespace holdfast::disk {
 namespace {
@@ -16,25 +17,31 @@ Extent part_of(const Extent& extent, uint64_t from) {
 
 }  // namespace
 
-Scrub::Scrub(Reactor& reactor, DataStore& data, Hooks hooks)
-    : reactor_(reactor), data_(data), hooks_(std::move(hooks)) {}
+Scrub::Scrub(Reactor& reactor, DataStore& data, const std::map<ShardId, ShardLog>& logs,
+             Hooks hooks)
+    : reactor_(reactor), data_(data), logs_(logs), hooks_(std::move(hooks)) {
+  rest();
+}
 
 Scrub::~Scrub() { reactor_.cancel(timer_); }
 
-void Scrub::start(uint64_t bytes_per_second) {
-  HF_ASSERT(!report_.running && bytes_per_second > 0);
+void Scrub::start(uint64_t bytes_per_second, bool requested) {
+  HF_ASSERT(!(report_.running && report_.requested) && bytes_per_second > 0);
   ++pass_;
+  reactor_.cancel(timer_);
   const ScrubReport before = std::exchange(report_, {});
   report_.passes = before.passes;
   report_.finished_wall_ms = before.finished_wall_ms;
+  report_.damaged_before = before.damaged_before;
   report_.running = true;
+  report_.requested = requested;
   report_.bytes_per_second = bytes_per_second;
   report_.segments = data_.segments().all().size();
   phase_ = Phase::kRecords;
   block_ = 0;
   large_.reset();
   damaged_.clear();
-  log_info("scrub started", {{"segments", report_.segments}});
+  if (requested) log_info("scrub started", {{"segments", report_.segments}});
   timer_ = reactor_.run_after(1, [this] { step(); });
 }
 
@@ -44,6 +51,18 @@ void Scrub::stop() {
   reactor_.cancel(std::exchange(timer_, 0));
   report_.running = false;
   log_info("scrub stopped", {{"segments_checked", report_.segments_checked}});
+  rest();
+}
+
+// After damage the rest is short, because only the next pass can tell that it is repaired.
+void Scrub::rest() {
+  constexpr uint64_t kAverageBytesPerMs = 1024;
+  const bool is_damaged = report_.known_damage() + report_.damaged_metadata > 0;
+  const auto rest_ms = static_cast<int64_t>(is_damaged ? 0 : report_.bytes / kAverageBytesPerMs);
+  timer_ = reactor_.run_after(std::max(kMinRestMs, rest_ms), [this] {
+    timer_ = 0;
+    start(kGentleBytesPerSecond, false);
+  });
 }
 
 void Scrub::step() {
@@ -53,6 +72,8 @@ void Scrub::step() {
       return check_records();
     case Phase::kPages:
       return check_pages();
+    case Phase::kLog:
+      return check_log();
     case Phase::kAnchors:
       return check_anchors();
   }
@@ -80,6 +101,9 @@ void Scrub::finish() {
   report_.running = false;
   ++report_.passes;
   report_.finished_wall_ms = reactor_.clock().wall_ms();
+  report_.damaged_before = report_.damaged_records;
+  rest();
+  if (!report_.requested && report_.damages.empty()) return;
   log_info("scrub finished", {{"records", report_.records},
                               {"damaged_records", report_.damaged_records},
                               {"damaged_metadata", report_.damaged_metadata}});
@@ -165,7 +189,9 @@ void Scrub::check_pages() {
   auto at = all.lower_bound(block_);
   while (at != all.end() && at->second.page.count == 0) ++at;
   if (at == all.end()) {
-    phase_ = Phase::kAnchors;
+    phase_ = Phase::kLog;
+    unread_.clear();
+    for (const auto& [shard, log] : logs_) unread_.push_back({shard, log.first(), log.last()});
     return go_on(0);
   }
   block_ = at->first + 1;
@@ -182,6 +208,30 @@ void Scrub::check_pages() {
         metadata_damaged(status);
         data_.rewrite_page(segment.extent.block);
       });
+}
+
+void Scrub::check_log() {
+  if (unread_.empty()) {
+    phase_ = Phase::kAnchors;
+    return go_on(0);
+  }
+  const auto was_read = [this, pass = pass_](const Result<std::string>& entries) {
+    if (pass != pass_) return;
+    Unread& unread = unread_.back();
+    if (entries.ok()) {
+      unread.from += count_entries(entries.value());
+    } else if (entries.status().code() != Code::kNotFound) {  // X1
+      ++report_.damaged_records;
+      wants_checkpoint_ = true;
+      log_error("scrub: the log is damaged on the device",
+                {{"reason", entries.status().message()}, {"shard", unread.shard}});
+      tell(entries.status().message());
+    }
+    if (!entries.ok() || unread.from > unread.to) unread_.pop_back();
+    go_on(entries.ok() ? entries.value().size() : 0);
+  };
+  const Unread next = unread_.back();
+  hooks_.fetch_log(next.shard, next.from, next.to, lifetime_.guard(was_read));
 }
 
 void Scrub::check_anchors() {
@@ -217,6 +267,7 @@ void Scrub::record_damaged(const Segment& segment, uint64_t offset, const Status
 
 void Scrub::metadata_damaged(const Status& status) {
   ++report_.damaged_metadata;
+  wants_checkpoint_ = true;
   log_error("scrub: damage on the device; the next checkpoints write this anew",
             {{"reason", status.message()}});
   tell(status.message());
@@ -227,6 +278,7 @@ void Scrub::tell(const std::string& damage) {
 }
 
 bool Scrub::take_damaged(ShardId shard, const Engine::RecordVisitor& visit) {
+  wants_checkpoint_ = false;
   std::vector<Damaged> all = std::exchange(damaged_, {});
   bool any = false;
   for (Damaged& one : all) {

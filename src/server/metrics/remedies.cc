@@ -37,8 +37,8 @@ constexpr Remedy kRemedies[] = {
     {"device-full", "is full: commands that add data",
      "Free space on that disk, or delete keys. Writes resume by themselves."},
     {"damaged-records", "are damaged: ENGINE SCRUB",
-     "Do not stop a single server. ENGINE CHECKPOINT NOW rewrites the records from memory; then "
-     "scrub again (docs/RECOVERY.md, \"Damaged records\")."},
+     "Do not stop a single server: it rewrites the records from memory, and checks them again. If "
+     "the damage remains, see docs/RECOVERY.md, \"Damaged records\"."},
     {"transaction*", " locked while it runs at shard ",
      "Wait until it ends. If it is a script that does not, end it with SCRIPT KILL or FUNCTION "
      "KILL, which leaves nothing of it."},

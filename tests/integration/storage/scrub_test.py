@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from fixtures.harness import Server, check, check_equal, main, promise
+from fixtures.harness import Server, check, check_equal, main, promise, wait_for
 
 KEYS = 20000
 
@@ -61,6 +61,7 @@ def test_scrub_finds_and_heals():
         state = wait_for_scrub(c)
         check_equal(state["records_checked"], KEYS + 1)
         check_equal(state["damaged_records"], 0)
+        checkpoints = facts(c, "CHECKPOINT")["finished"]
         path = os.path.join(server.directory, "data", "data")
         with open(path, "r+b") as file:
             content = file.read()
@@ -78,9 +79,7 @@ def test_scrub_finds_and_heals():
         check_equal(state["damaged_records"], 2)
         told = state["damage_1"] + state["damage_2"]
         check(b"key 'key:17'" in told and b"key 'huge'" in told, told)
-        check_equal(c("ENGINE", "CHECKPOINT", "NOW"), "Checkpoint started")
-        while facts(c, "CHECKPOINT")["running"]:
-            time.sleep(0.01)
+        wait_for("a checkpoint", lambda: facts(c, "CHECKPOINT")["finished"] > checkpoints)
         check_equal(c("ENGINE", "SCRUB", "START"), "OK")
         check_equal(wait_for_scrub(c)["damaged_records"], 0)
         server.kill()
@@ -88,6 +87,27 @@ def test_scrub_finds_and_heals():
         with server.client() as again:
             check_equal(again("GET", "key:17"), value(17))
             check_equal(again("GET", "huge"), value(1, 3_000_000))
+
+
+def test_an_idle_server_repairs_its_log_and_its_records_by_itself():
+    with Server() as server, server.client() as c:
+        check_equal(c("SET", "saved", value(1)), "OK")
+        check_equal(c("SAVE"), "OK")
+        checkpoints = facts(c, "CHECKPOINT")["finished"]
+        for i in range(2, 30):
+            check_equal(c("SET", f"logged:{i}", value(i)), "OK")
+        for name, wanted in (("data", value(1)), ("wal", value(2))):
+            with open(server.directory / "data" / name, "r+b") as file:
+                file.seek(file.read().index(wanted))
+                file.write(bytes([wanted[0] ^ 1]))
+                file.flush()
+                os.fsync(file.fileno())
+        wait_for("a repair", lambda: facts(c, "CHECKPOINT")["finished"] > checkpoints, 120)
+        check_equal(facts(c, "SCRUB")["damaged_records"], 2)
+        server.kill()
+        server.start()
+        with server.client() as again:
+            check_equal(again("MGET", "saved", "logged:2"), [value(1), value(2)])
 
 
 if __name__ == "__main__":

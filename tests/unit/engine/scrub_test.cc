@@ -261,6 +261,26 @@ TEST_CASE("scrub: what a checkpoint is building is passed over (X1)") {
   CHECK(store.number("damaged_records") == 0);
 }
 
+TEST_CASE("scrub: passes begin by themselves, and damage is told until a whole pass finds none") {
+  SimDisk disk(7);
+  Store store(disk);
+  fill(store, 100);
+  store.checkpoint();
+  store.damage_record("key:7");
+  const auto run_until = [&store](std::string_view fact, uint64_t wanted) {
+    REQUIRE(store.reactor.run_until([&] { return store.number(fact) == wanted; }, 70'000));
+  };
+  run_until("full_passes", 1);
+  CHECK(store.engine.found_damage());
+  store.checkpoint();
+  CHECK(!store.engine.found_damage());
+  run_until("running", 1);
+  CHECK(store.engine.stats().damaged_records == 1);
+  store.scrub();  // It replaces the pass that is running.
+  CHECK(store.engine.stats().damaged_records == 0);
+  run_until("full_passes", 3);
+}
+
 TEST_CASE("scrub: one at a time; it can be stopped and begun anew") {
   SimDisk disk(7);
   Store store(disk);
