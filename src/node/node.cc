@@ -265,6 +265,7 @@ Status Node::make_server() {
   timekeeper_ = std::make_unique<Timekeeper>(reactor_, [this] { return net(); });
   ServerHooks hooks = system_.facts;
   hooks.problems = [this] { return own_problems(); };
+  hooks.lets_expire = std::bind_front(&Timekeeper::lets_expire, timekeeper_.get());
   hooks.shutdown = [this] { stop(); };
   hooks.rewrite = [this](const Options& options) {
     return rewrite_config(options, system_.disk, server_->hooks().store_format());

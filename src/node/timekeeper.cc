@@ -28,6 +28,7 @@ std::string difference(int64_t us) {
 Timekeeper::Timekeeper(Reactor& reactor, std::function<PeerNet*()> net)
     : reactor_(reactor), clock_(reactor.clock()), net_(std::move(net)) {
   own_us_ = machine_us_ = wall_us_ = clock_.wall_us() - boot_us();
+  jumped_us_ = boot_us();
   tick();
 }
 
@@ -75,9 +76,17 @@ void Timekeeper::watch_machine(int64_t machine_us) {
   if (!agree(machine_us, machine_us_)) jumped_us_ = boot_us();
   machine_us_ = machine_us;
   const bool confirmed = outvoted_ && agree(machine_us, wall_us_);
-  const bool believed =
-      agree(machine_us, own_us_) || confirmed || boot_us() - jumped_us_ >= kPatienceUs;
+  const bool has_lasted = boot_us() - jumped_us_ >= kPatienceUs;
+  const bool corrects = doubted_ && machine_us < own_us_;
+  const bool believed = agree(machine_us, own_us_) || confirmed || has_lasted || corrects;
+  settled_ = settled_ || has_lasted;
+  doubted_ = doubted_ && !settled_;
   if (believed && std::abs(machine_us - own_us_) > kPrecisionUs) own_us_ = machine_us;
+}
+
+bool Timekeeper::lets_expire(const std::function<bool(int64_t wall_ms)>& has_due) {
+  doubted_ = !settled_ && has_due(clock_.wall_ms() - kPatienceUs / 1000);
+  return !doubted_;
 }
 
 void Timekeeper::ask_peers() {

@@ -8,6 +8,10 @@
 //     another. Since no node passes on a time that it took from others, they cannot keep each other
 //     from following a correction.
 //
+// The clock may also have jumped while the node was down. The only sign of that is keys that are
+// long overdue at the start. They are then left alone until the clock has been steady for
+// kPatienceUs.
+//
 // The times are kept as offsets from the boot clock, which change only when a clock is set.
 //
 // Threads: the reactor's.
@@ -37,6 +41,8 @@ class Timekeeper {
 
   void receive(NodeId from, const TimeIs& message);
   std::vector<Problem> problems() const;
+  // Whether the keys that are due may be erased. `has_due` tells whether any key was due at a time.
+  bool lets_expire(const std::function<bool(int64_t wall_ms)>& has_due);
 
  private:
   struct Peer {
@@ -60,6 +66,8 @@ class Timekeeper {
   int64_t jumped_us_ = 0;   // when the machine's clock last jumped, by the boot clock
   int64_t wall_us_ = 0;     // the offset that this node goes by
   bool outvoted_ = false;   // that is the offset of other nodes
+  bool settled_ = false;    // the machine's clock has once been steady for kPatienceUs
+  bool doubted_ = false;    // until then: keys are long overdue
   std::map<NodeId, Peer> peers_;
   std::map<NodeId, int64_t> asked_us_;  // when each connected peer was asked last
   Lifetime lifetime_;

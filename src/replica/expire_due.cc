@@ -17,6 +17,18 @@ Keyspace::Skips locked_slots(const Shard& shard, DbId db) {
 
 }  // namespace
 
+bool has_due_keys(Shard& shard, int64_t now_ms) {
+  if (!shard.accepts_writes()) return false;
+  Keyspace& keyspace = shard.keyspace();
+  for (int i = 0; i < kDbCount; ++i) {
+    const auto db = static_cast<DbId>(i);
+    if (keyspace.next_due(db, now_ms) != nullptr || keyspace.next_hash_due(db, now_ms) != nullptr) {
+      return true;
+    }
+  }
+  return false;
+}
+
 uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& expiring, bool* more) {
   constexpr int kPerEntry = 64;  // erases that share an entry, and a look at the clock

@@ -10,6 +10,8 @@
 
 namespace holdfast {
 
+// Whether a shard that could erase them has a key or a field that is due.
+bool has_due_keys(Shard& shard, int64_t now_ms);
 // Erases keys that are due, for at most `budget_us`; returns how many. `expiring` is told of each
 // before it is erased. True in *more when the budget ended before the work did.
 using KeyVisitor = std::function<void(DbId db, const KeyRef& key)>;

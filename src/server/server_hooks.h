@@ -77,6 +77,10 @@ struct ServerHooks {
   ProcessFacts process;
   std::function<StoreFormat()> store_format = kNone<StoreFormat>;  // 0 until the store is loaded
   std::function<Belonging()> belonging = kNone<Belonging>;
+  // See Timekeeper::lets_expire.
+  std::function<bool(const std::function<bool(int64_t)>&)> lets_expire = [](const auto&) {
+    return true;
+  };
   std::function<void()> order_founding;  // SHARD FOUND
   // "HOST:PORT" of a member for clients; empty: unknown.
   std::function<std::string(NodeId)> client_address = kNone<std::string>;

@@ -29,6 +29,21 @@ def wait_until_well(port):
     wait_for("all is well", lambda: status(port)[0] == 0)
 
 
+def test_a_start_with_a_clock_that_is_ahead_erases_nothing():
+    with shifted_clock() as (env, shift), Server(env=env) as server:
+        with server.client() as c:
+            c.pipeline([("SET", f"key:{i}", i, "EX", 3600) for i in range(1000)])
+            c("HSETEX", "hash", "EX", 3600, "FIELDS", 1, "field", "value")
+        server.stop()
+        shift(7200)
+        server.start()
+        time.sleep(1.5)
+        shift(0)
+        with server.client() as c:
+            wait_for("the true time", lambda: int(c("TIME")[0]) < time.time() + 60)
+            check_equal(c("EXISTS", "hash", *(f"key:{i}" for i in range(1000))), 1001)
+
+
 def test_a_cut_link_is_told_and_forbids_a_stop():
     with Cluster(PATIENT, coordinators=1, gateways=1, relay=True) as cluster:
         primary = cluster.healthy()

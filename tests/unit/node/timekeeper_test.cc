@@ -83,6 +83,26 @@ TEST_CASE("timekeeper: a single server ignores a jump until it has lasted") {
   }
 }
 
+TEST_CASE("timekeeper: keys that are long overdue at a start wait for a steady clock") {
+  Machines one({7200});
+  Machine& server = one.all[0];
+  const int64_t expiry_ms = one.world.reactor.clock().wall_ms() + 3'600'000;
+  const auto has_due = [expiry_ms](int64_t now_ms) { return expiry_ms <= now_ms; };
+  CHECK(server.keeper->lets_expire([](int64_t) { return false; }));
+  CHECK(!server.keeper->lets_expire(has_due));
+  SUBCASE("the clock is corrected") {
+    server.jump(-7200);
+    one.run(200);
+    CHECK(one.errors() == Seconds{0});
+  }
+  SUBCASE("the clock stays") {
+    one.run(kPatienceMs - 3000);
+    CHECK(!server.keeper->lets_expire(has_due));
+    one.run(3000);
+  }
+  CHECK(server.keeper->lets_expire(has_due));
+}
+
 TEST_CASE("timekeeper: a lone jump is never followed while most nodes disagree") {
   Machines three({0, 0, 0});
   three.all[0].jump(3600);
