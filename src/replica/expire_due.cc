@@ -1,7 +1,11 @@
 // See expire_due.h.
 #include "replica/expire_due.h"
 
+#include <algorithm>
+#include <vector>
+
 #include "base/mutant.h"
+#include "store/parts/in_parts.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -58,6 +62,7 @@ uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t bud
 uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                            const FieldsVisitor& expired, bool* more) {
   constexpr uint32_t kPerEntry = 64;
+  constexpr size_t kMaxFetching = 4;
   *more = false;
   if (!shard.accepts_writes() || shard.wants_pause()) return 0;
   const int64_t deadline_ns = clock.mono_ns() + budget_us * 1000;
@@ -65,12 +70,24 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
   std::string fields;
   for (int i = 0; i < kDbCount; ++i) {
     const auto db = static_cast<DbId>(i);
-    while (Object* hash = shard.keyspace().next_hash_due(db, now_ms, locked_slots(shard, db))) {
-      shard.begin_command(now_ms);
+    std::vector<SlotId> fetching;  // The first hash of each waits for its pages.
+    const auto skips = [&fetching, locked = locked_slots(shard, db)](SlotId slot) {
+      return std::ranges::contains(fetching, slot) || (locked && locked(slot));
+    };
+    while (Object* hash = shard.keyspace().next_hash_due(db, now_ms, std::cref(skips))) {
       const std::string name(hash->key());  // the object may go
       const KeyRef key = shard.keyspace().key(name);
       fields.clear();
       const uint32_t taken = hash_take_due(hash->collection(), now_ms, kPerEntry, &fields);
+      if (taken == 0) {
+        for (Part* page : paged_table(hash)->cold_due_pages(now_ms)) {
+          shard.keyspace().parts().fetch_page(*page, nullptr);
+        }
+        fetching.push_back(key.slot);
+        if (fetching.size() == kMaxFetching) break;
+        continue;
+      }
+      shard.begin_command(now_ms);
       const bool emptied = taken == hash_size(hash->collection());
       shard.emit(Effect::edit(EffectType::kHashDelete, db, key, fields));
       shard.end_own_command("expire-cycle");
@@ -82,14 +99,6 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
     }
   }
   return deleted;
-}
-
-bool expire_fields(Shard& shard, DbId db, const KeyRef& key, const Object& hash, int64_t now_ms) {
-  std::string fields;
-  const uint32_t taken = hash_take_due(hash.collection(), now_ms, UINT32_MAX, &fields);
-  const bool emptied = taken == hash_size(hash.collection());
-  shard.emit(Effect::edit(EffectType::kHashDelete, db, key, fields));
-  return emptied;
 }
 
 }  // namespace holdfast

@@ -18,12 +18,9 @@ using KeyVisitor = std::function<void(DbId db, const KeyRef& key)>;
 uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& expiring, bool* more);
 // Deletes fields that are due, likewise. `expired` is called after some of a key's went, with
-// whether the key went too.
+// whether the key went too. Cold pages are fetched for a later call.
 using FieldsVisitor = std::function<void(DbId db, const KeyRef& key, bool emptied)>;
 uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                            const FieldsVisitor& expired, bool* more);
-// Deletes all due fields of one hash. True when the hash is empty now and gone. REQUIRES: a command
-// is begun, and the shard has not failed.
-bool expire_fields(Shard& shard, DbId db, const KeyRef& key, const Object& hash, int64_t now_ms);
 
 }  // namespace holdfast

@@ -15,6 +15,7 @@ namespace holdfast {
 namespace {
 
 bool has_live_field(const Collection& hash, int64_t now_ms) {
+  if (const PagedTable* paged = paged_table(hash)) return paged->has_live_field(now_ms);
   const HashTable* large = hash_table(hash);
   if (large != nullptr && large->expiring() < large->size()) return true;
   return hash_count_due(hash, now_ms) < hash_size(hash);
@@ -124,10 +125,18 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
                               has_passed(hash_next_expiry_ms(object->collection()));
   if (has_due_fields && erases()) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
-    bool emptied = false;
-    expiring([&] { emptied = expire_fields(*shard_, db, key, *object, now_ms); });
-    client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
-    return find(db, key, with_value);
+    // Fields on cold pages are left for the command that reads them, or for the expiry cycle.
+    std::string fields;
+    const uint32_t taken = hash_take_due(object->collection(), now_ms, UINT32_MAX, &fields);
+    if (taken > 0 || !has_live_field(object->collection(), now_ms)) {
+      const bool emptied = taken == 0 || taken == hash_size(object->collection());
+      expiring([&] {
+        shard_->emit(taken > 0 ? Effect::edit(EffectType::kHashDelete, db, key, fields)
+                               : Effect::erase(db, key));
+      });
+      client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
+      return find(db, key, with_value);
+    }
   }
   if (!mutant(Mutant::kReadUncommitted)) observe(object->mod_seq());
   observe(keyspace_->replaced_at(db));  // SWAPDB shows objects that are older than itself

@@ -49,8 +49,7 @@ Status PartsLoader::add_part(const RecordKey& record, std::string_view image) {
   const uint64_t number = loose.part->number;
   keyspace_.parts().saw_number(number);
   auto waiting = waiting_.extract(number);
-  const bool must_stay = loose.part->due_ms != 0;
-  if (must_stay || (keeps_bytes_ && (waiting.empty() || is_page(loose.type, *loose.part)))) {
+  if (keeps_bytes_ && (waiting.empty() || is_page(loose.type, *loose.part))) {
     if (!is_sound(loose.type, *loose.part, bytes)) return undecodable(record.key);
     loose.part->data = copy_bytes(bytes);
   }
@@ -132,9 +131,7 @@ Status PartsLoader::complete(Value& value) {
 
 void PartsLoader::keep_no_bytes() {
   if (!std::exchange(keeps_bytes_, false)) return;
-  for (auto& [number, loose] : loose_) {
-    if (loose.part->due_ms == 0) slabs::free(std::exchange(loose.part->data, nullptr));
-  }
+  for (auto& [number, loose] : loose_) slabs::free(std::exchange(loose.part->data, nullptr));
 }
 
 std::vector<MissingRecord> PartsLoader::finish() {

@@ -195,13 +195,6 @@ bool RdbExport::put_later(Shard& shard, const Object& object) {
   if (value == nullptr) return false;
   large_ = Large{std::move(value), head_of(object, producers_of(object)), std::string(object.key()),
                  brakes_[&shard]};
-  if (const PagedTable* table = dialect_ == RdbDialect::kRedis70 ? paged_table(&object) : nullptr) {
-    std::vector<FieldExpiry> expiries;
-    table->visit_due(INT64_MAX, UINT32_MAX, [&expiries](const PageEntry& entry) {
-      expiries.push_back({entry.expire_at_ms(), std::string(entry.field())});
-    });
-    if (!expiries.empty()) put_expiries(object.key(), expiries);
-  }
   return true;
 }
 
@@ -211,6 +204,8 @@ bool RdbExport::put_some_large() {
   Large& large = *large_;
   std::string bytes;
   const Step step = large.value->step(&bytes);
+  if (!large.value->left_out.empty())
+    put_expiries(large.key, std::exchange(large.value->left_out, {}));
   waits_ = step == Step::kWaits;
   spoilt_ = step == Step::kLost;
   if (bytes.empty()) {

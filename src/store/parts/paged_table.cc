@@ -2,6 +2,7 @@
 #include "store/parts/paged_table.h"
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 
 #include "base/assert.h"
@@ -330,7 +331,7 @@ void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) c
   }
   for (const auto& [due_ms, page] : due_) {
     if (due_ms > now_ms) return;
-    HF_ASSERT(page->data != nullptr);  // P3
+    if (page->data == nullptr) continue;
     const TablePage entries(*page, page->bytes());
     for (uint32_t i = 0; i < entries.count(); ++i) {
       const PageEntry entry = entries.entry(i);
@@ -339,6 +340,48 @@ void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) c
       visit(entry);
     }
   }
+}
+
+std::vector<Part*> PagedTable::cold_due_pages(int64_t now_ms) const {
+  constexpr uint64_t kMaxBytes = 1 << 20;
+  std::vector<Part*> cold;
+  uint64_t bytes = 0;
+  for (const auto& [due_ms, page] : due_) {
+    if (due_ms > now_ms || bytes >= kMaxBytes) break;
+    if (page->data == nullptr) bytes += cold.emplace_back(page)->size;
+  }
+  return cold;
+}
+
+uint64_t PagedTable::count_due(int64_t now_ms) const {
+  pages_->load(cold_due_pages(now_ms));
+  uint64_t count = 0;
+  visit_due(now_ms, UINT32_MAX, [&count](const PageEntry&) { ++count; });
+  for (const auto& [due_ms, page] : due_) {
+    if (due_ms > now_ms) break;
+    if (page->data != nullptr) continue;
+    const std::string bytes = pages_->read(*page);
+    count += TablePage(*page, bytes).count_due(now_ms);
+  }
+  return count;
+}
+
+bool PagedTable::has_live_field(int64_t now_ms) const {
+  uint64_t in_doubt = 0;
+  if (const HashTable* rest = uncut_hash()) {
+    rest->visit_due(now_ms, UINT32_MAX, [&in_doubt](const HashEntry*) { ++in_doubt; });
+  }
+  auto pages = due_ | std::views::take_while([now_ms](auto due) { return due.first <= now_ms; }) |
+               std::views::values;
+  for (const Part* page : pages) in_doubt += page->count;
+  PageWalk walk;
+  return in_doubt < size_ ||
+         std::ranges::any_of(
+             pages,
+             [&](Part* page) {
+               return TablePage(*page, {walk.enter(*page), page->size}).count_due(now_ms) <
+                      page->count;
+             });
 }
 
 PagedTable::Cursor::Cursor(PagedTable& table) : table_(table) { table.cut_some(UINT64_MAX); }

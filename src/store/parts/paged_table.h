@@ -10,7 +10,7 @@
 // Invariants:
 //   P1  the ranges of the pages are disjoint and in order, and no page is empty.
 //   P2  a name that is in the range of a page is not in the table.
-//   P3  a page with a field that expires stays in memory.
+//   P3  a page's label has its first expiry, so only pages that are due are read for expiry.
 //   P4  a range that is in memory, or has no page, stays so through any effect. So the effect can
 //       be undone without a read.
 //
@@ -87,8 +87,13 @@ class PagedTable {
 
   // INT64_MAX if no field expires.
   int64_t next_expiry_ms() const;
-  // Visits up to `limit` of the fields that are due.
+  // Visits up to `limit` of the fields that are due and in memory.
   void visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const;
+  // The first cold pages with a field that is due, as many as may be read at a time.
+  std::vector<Part*> cold_due_pages(int64_t now_ms) const;
+  // These two also look at cold pages. They keep only the first few that they read.
+  uint64_t count_due(int64_t now_ms) const;
+  bool has_live_field(int64_t now_ms) const;
 
   // Goes through all entries, and keeps only a few of the pages that it reads. An entry is valid
   // until the next call.
@@ -150,7 +155,7 @@ class PagedTable {
   std::vector<Listed> listed_;
   uint64_t size_ = 0;
   uint32_t max_count_ = 0;                   // No page has more entries.
-  std::set<std::pair<int64_t, Part*>> due_;  // the pages of P3, by their first expiry
+  std::set<std::pair<int64_t, Part*>> due_;  // pages with expiring fields, by the first expiry
   // Positions of pages that were drawn, for draws that had to wait until they were read.
   std::vector<uint32_t> picked_;
 

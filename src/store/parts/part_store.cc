@@ -91,7 +91,7 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   } else if (part.edited ||
              (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes())) {
     want(part);
-  } else if (part.due_ms == 0) {
+  } else {
     part.go_before(written_);
   }
 }
@@ -186,7 +186,6 @@ void PartStore::unlist(Part& part) {
 
 void PartStore::want(Part& part) {
   unlist(part);
-  if (part.due_ms != 0 && part.died == Part::kAlive) return;  // See P3 in paged_table.h.
   const bool recent = cools_ && (is_short(*part.owner) || !is_queue(home_of(part).type));
   part.kept = recent ? Part::kRecent : Part::kWanted;
   (recent ? recent_bytes_ : wanted_bytes_) += part.size;

@@ -50,6 +50,7 @@ class TablePage {
   // The index of the first entry at that position or behind it.
   uint32_t lower_bound(uint32_t position) const;
   std::optional<uint32_t> find(uint32_t position, std::string_view name) const;
+  uint32_t count_due(int64_t now_ms) const;
 
   // These take the entries from `first` up to `end`, which is left out.
   size_t bytes_of(uint32_t first, uint32_t end) const {

@@ -62,7 +62,7 @@ class PagesDump final : public RdbLargeDump {
   }
 
  private:
-  void put_entries(const TablePage& page, std::string* out) const {
+  void put_entries(const TablePage& page, std::string* out) {
     for (uint32_t i = 0; i < page.count(); ++i) {
       const PageEntry entry = page.entry(i);
       if (type_ == ObjectType::kSet) {
@@ -71,6 +71,9 @@ class PagesDump final : public RdbLargeDump {
         encode_field(first_ms_, entry.field(), entry.value(), entry.expire_at_ms(), out);
       }
       if (is_valkeys_) put_fixed(*out, entry.expire_at_ms() == 0 ? -1 : entry.expire_at_ms());
+      if (entry.expire_at_ms() != 0 && !is_valkeys_ && first_ms_ == kNoFieldExpires) {
+        left_out.push_back({entry.expire_at_ms(), std::string(entry.field())});
+      }
     }
   }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "store/keyspace.h"
 #include "store/rdb/rdb_value.h"
@@ -23,13 +24,15 @@ class RdbLargeDump {
   };
 
   // Null: the value has to be taken in one step, by dump_value(). The keyspace outlives the result.
-  // For Redis 7.0, a hash in pages lacks the expiries of its fields.
   static std::unique_ptr<RdbLargeDump> of(const Object& object, Keyspace& keyspace,
                                           RdbDialect dialect);
   virtual ~RdbLargeDump() = default;
 
   // Appends the next bytes, if there are some yet; the first is the type. Throws ValueUnreadable.
   virtual Step step(std::string* out) = 0;
+
+  // For Redis 7.0, the steps of a hash in pages put the expiries of its fields here instead.
+  std::vector<FieldExpiry> left_out;
 };
 
 }  // namespace holdfast

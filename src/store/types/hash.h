@@ -92,8 +92,8 @@ inline constexpr int64_t kNoFieldExpires = INT64_MAX;
 int64_t hash_next_expiry_ms(const Collection& hash);
 // Takes a step for each field that is due.
 uint64_t hash_count_due(const Collection& hash, int64_t now_ms);
-// Appends up to `limit` of the fields that are due to `operands`, as kHashDelete takes them. Gives
-// how many.
+// Appends up to `limit` of the fields that are due and in memory to `operands`, as kHashDelete
+// takes them. Gives how many.
 uint32_t hash_take_due(const Collection& hash, int64_t now_ms, uint32_t limit,
                        std::string* operands);
 // Where the keyspace keeps this hash among those whose fields expire; UINT32_MAX: it does not.

@@ -208,6 +208,19 @@ def test_hashes_with_a_field_that_expires_leave_memory():
         check(c("HPTTL", "hash:1", "FIELDS", 1, "token")[0] > 0, "the expiry is kept")
 
 
+def test_a_hash_beyond_the_limit_may_have_expiring_fields_on_every_page():
+    with Server("memory.limit=16mb") as server, server.client() as c:
+        send(c, (("HSET", "h", i, noise(i, 400)) for i in range(60_000)), 500)
+        for seconds in (1000, 1):
+            for first in range(0, 60_000, 1000):
+                fields = range(first, first + 1000, 20)
+                check_equal(c("HEXPIRE", "h", seconds, "FIELDS", 50, *fields), [1] * 50)
+            check_equal(c("SET", "other", noise(1, 10_000)), "OK")
+        wait_for("the fields to expire", lambda: c("HLEN", "h") == 57_000)
+        check_equal(c("HMGET", "h", 20, 21), [None, noise(21, 400)])
+        check_peak(server, 16)
+
+
 def test_hexpire_does_not_fill_memory_with_cold_hashes():
     with Server("memory.limit=16mb") as server, server.client() as c:
         send(c, (("HSET", i, "f", noise(i, 20_000)) for i in range(5000)), 20)

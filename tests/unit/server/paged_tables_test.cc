@@ -188,14 +188,43 @@ TEST_CASE("paged tables: a page that was changed stays longer than one that was 
   CHECK(f.reads().fetched == before);
 }
 
-TEST_CASE("paged tables: a field expires without a read") {
+TEST_CASE("paged tables: the pages of fields that expire leave memory, and come back for that") {
   PagedServer f;
   CHECK(f.run({"HPEXPIRE", "h", "5000", "FIELDS", "2", name(1), name(2)}) == "*2\r\n:1\r\n:1\r\n");
   f.cool();
   const uint64_t before = f.reads().fetched;
   f.advance_ms(6000);
   CHECK(paged_table(f.keyspace().find(0, f.keyspace().key("h")))->size() == kNames - 2);
-  CHECK(f.reads().fetched + f.reads().waited == before);
+  CHECK(f.reads().fetched == before + 2);
+  CHECK(f.reads().waited == 0);
+}
+
+TEST_CASE("paged tables: commands do not see the due fields of cold pages" *
+          doctest::test_suite("slow")) {
+  for (const int step : {1, 2}) {
+    for (const Words& asked : std::vector<Words>{{"HLEN", "h"},
+                                                 {"EXISTS", "h"},
+                                                 {"SETNX", "h", "string"},
+                                                 {"HGET", "h", name(0)},
+                                                 {"HSET", "h", name(0), "again"},
+                                                 {"HDEL", "h", name(0), name(1)},
+                                                 {"HSETNX", "h", name(0), "again"},
+                                                 {"HSCAN", "h", "0", "MATCH", name(0)}}) {
+      PagedServer paged, plain(false);
+      Words expire = {"HPEXPIRE", "h", "5000", "FIELDS", std::to_string(kNames / step)};
+      for (int i = 0; i < kNames; i += step) expire.push_back(name(i));
+      for (PagedServer* f : {&paged, &plain}) {
+        f->run({"DEBUG", "SET-ACTIVE-EXPIRE", "0"});
+        f->run(expire);
+        f->cool();
+        f->advance_ms(6000);
+      }
+      CAPTURE(asked[0]);
+      const std::string reply = paged.run(asked), wanted = plain.run(asked);
+      CHECK((asked[0] == "HSCAN" ? reply.ends_with("*0\r\n") : reply == wanted));
+      CHECK(paged.run({"HLEN", "h"}) == plain.run({"HLEN", "h"}));
+    }
+  }
 }
 
 TEST_CASE("paged tables: an index that is made later reads only the pages of its fields") {

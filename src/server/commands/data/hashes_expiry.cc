@@ -62,14 +62,14 @@ bool parse_field_time(CommandContext& c, size_t i, int64_t base_ms, int64_t unit
   return true;
 }
 
-// A field that begins to expire keeps its page or hash in memory. Redis lets these commands run
+// A field that begins to expire keeps a hash without pages in memory. Redis lets these commands run
 // whatever the memory, so they are refused only once the limit has been passed by far.
 bool refuses_to_keep(CommandContext& c, const Lookup& hash, FieldArguments named) {
   if (!hash || !c.server.memory().is_far_over() || !c.keyspace().parts().cools()) return false;
   const bool could_leave =
-      paged_table(hash.collection()) != nullptr ||
-      (hash.object->has_ref() && hash_next_expiry_ms(hash.collection()) == kNoFieldExpires &&
-       collection_type(ObjectType::kHash).memory(hash.collection()) >= ColdObjects::kMinBytes);
+      paged_table(hash.collection()) == nullptr && hash.object->has_ref() &&
+      hash_next_expiry_ms(hash.collection()) == kNoFieldExpires &&
+      collection_type(ObjectType::kHash).memory(hash.collection()) >= ColdObjects::kMinBytes;
   if (!could_leave || c.from_source()) return false;
   LiveFields fields(c, hash.object);
   const auto begins = [&fields](std::string_view field) { return fields.expiry(field) == 0; };
