@@ -8,15 +8,16 @@
 #   --list   only prints the commits of the releases
 set -euo pipefail
 cd "$(dirname "$0")/.."
-releases=(a931763 0b24581 5bc569a 82fd054 7b60072)
+releases=(a931763 0b24581 5bc569a 82fd054 7b60072 f30a1fa3)
 commit=${1:-${releases[0]}} flavor=release
-options=(CXX=/usr/bin/g++)  # The releases were written for Debian's compiler.
+options=(CXX=/usr/bin/g++)  # The releases before 0.3.0 were written for Debian's compiler.
 case $commit in
   --list) echo "${releases[@]}"; exit ;;
+  f30a1fa3) options=() ;;
   --quick)
     commit=${releases[-1]} flavor=quick
-    libstdcxx=--gcc-install-dir=$(dirname "$(/usr/bin/g++ -print-libgcc-file-name)")
-    options=(FLAVOR=quick "CXX=$(sed -n 's/^CLANG := //p' Makefile) $libstdcxx")
+    # shellcheck disable=SC2016  # The release's Makefile expands these.
+    options=(FLAVOR=quick 'CXX=$(CLANG) $(WITH_LIBSTDCXX)')
     ;;
 esac
 program=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/released/$commit-$flavor/holdfast

@@ -25,7 +25,7 @@ from fixtures.small_clusters import (KEYS, count, fill, hand_over_often, is_refu
                                      status, swap_disks)
 
 pytestmark = pytest.mark.upgrade
-FORMAT_OF_02, NEWEST_FORMAT = 4, 5
+FORMAT_OF_02, FORMAT_OF_03, NEWEST_FORMAT = 4, 5, 6
 
 
 def old_binary():
@@ -49,9 +49,8 @@ def old_format():
         return int(info(c).get("store_format", 0))
 
 
-def old_has_newest_format():
-    """If so, its new stores are finished for this build too, and nothing waits for the finish."""
-    return old_format() == NEWEST_FORMAT
+def old_has_labels():
+    return old_format() >= FORMAT_OF_03
 
 
 def format_of_old(shape):
@@ -108,7 +107,7 @@ def go_back(shape, engine, closer, saves):
         for server in nodes.servers:
             server.process.stdout.readline()  # It is ready, or has ended.
         did = wait_for("the old program to refuse or to work", outcome, 60)
-        if closer == "finish" and not old_has_newest_format():
+        if closer == "finish":
             wait_for("all to refuse", lambda: not any(s.runs() for s in nodes.servers))
         elif closer == "nothing" or old_knows("FEED" if closer in OF_SECOND_RELEASE
                                               else "JSON.SET"):
@@ -140,11 +139,10 @@ def test_finishing_needs_all_nodes_and_no_restart():
                 nodes.start(BINARY, 0, 2)
                 wait_for("both releases", lambda: len(
                     {node["version"] for node in nodes.upgrade()["nodes"]}) == 2)
-            if not old_has_newest_format():
-                wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
+            wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
             nodes.start(BINARY)
             nodes.wait_for_format(format_of_old(shape))
-            check_equal(nodes.upgrade()["finished"], old_has_newest_format())
+            check_equal(nodes.upgrade()["finished"], False)
             wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
             nodes.wait_for_format(NEWEST_FORMAT)
             told = run(BINARY, "status", "--port", nodes.gateway, expect=None)
@@ -180,7 +178,7 @@ def finish_and_check_labels(nodes, shape):
 
 @pytest.mark.parametrize("shape", ["group", "cluster"])
 def test_labels_wait_for_the_finish(shape):
-    if old_has_newest_format():
+    if old_has_labels():
         return
     keys = [b"{k}%d" % n for n in range(4)]
     with Nodes(shape) as nodes:
@@ -201,7 +199,7 @@ def test_labels_wait_for_the_finish(shape):
 
 
 def test_a_wrong_number_does_not_become_the_label_of_an_old_member():
-    if old_has_newest_format():
+    if old_has_labels():
         return
     with Nodes("group") as nodes:
         nodes.start(old_binary())
@@ -245,9 +243,9 @@ def test_a_storage_node_refuses_what_the_old_version_wrote_for_another():
                 BINARY, "status", "--port", nodes.ports[2], expect=None))
         else:
             told = slipped.process.communicate()[1]
-            check(("that of storage node 2 " if old_has_newest_format() else
+            check(("that of storage node 2 " if old_has_labels() else
                    "node 2 of its cluster; cluster.node says 9") in told, told)
-        check_equal(any(labels(nodes)), old_has_newest_format(), "whether there are labels")
+        check_equal(any(labels(nodes)), old_has_labels(), "whether there are labels")
         slipped.sets.pop()
         nodes.start(BINARY, 1)
         check_equal(nodes.ask(("GET", "k")), b"v")
@@ -266,7 +264,7 @@ def test_a_new_member_leaves_the_way_back_open():
         nodes.start(BINARY)
         wait_for("a whole group", lambda: run(BINARY, "status", "--port", nodes.ports[0]), 60)
         nodes.wait_for_format(format_of_old("group"))
-        check_equal(any(labels(nodes)), old_has_newest_format(), "whether there are labels")
+        check_equal(any(labels(nodes)), old_has_labels(), "whether there are labels")
         nodes.start(old)
         wait_for("the key", lambda: nodes.at_owner([("GET", "k")]) == [b"v"])
 
@@ -369,7 +367,7 @@ def test_aliases_and_new_vectors_wait_for_the_finish():
 
 
 def test_a_library_that_the_old_version_cannot_read_waits_for_the_finish():
-    if old_has_newest_format():
+    if old_has_labels():
         return
     body = "\nredis.register_function('f', function() return 1 end)"
     quoted = ["FUNCTION", "LOAD", "REPLACE", '#!lua name="q"' + body]
@@ -579,8 +577,6 @@ def test_nodes_of_the_old_version_are_told_from_strangers():
 
 def orders_that_wait():
     """The orders that a node or gateway of the old release holds up."""
-    if old_has_newest_format():
-        return []
     finish = ("SHARD", "UPGRADE", "FINISH")
     return [finish] if old_knows("JSON.SET") else [finish, ("SHARD", "TRANSACTIONS", "ON")]
 
