@@ -47,5 +47,6 @@ room 700 build/mutant/sim
 room 800 build/mutant/sim
 room 850 build/mutant/sim --with nearest
 room 900 build/mutant/sim --slips
+room 1000 build/mutant/sim
 echo "$caught passed, $missed failed"
 exit $((missed > 0 || caught == 0))

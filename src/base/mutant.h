@@ -180,7 +180,7 @@ enum class Mutant {
   // Faults that gave wrong results with default settings.
   kOfDefaults = 1000,
   kReadUnconfirmed,     // I20
-  kTrustForeignCursor,  // C35
+  kTrustForeignCursor,  // C38
   kRunForgotten,        // I42
   kReplicaPastLock,     // C1
 };

@@ -28,13 +28,13 @@ void ClusterWorld::aimed_fault(int kind) {
       mark("pauses of a primary that is cut off");
       note(node.host() + " stands still");
       cut_off_from_members(node, ms + 1000);
-      node.pause_for((ms + 600) * kNsPerMs);
+      stand_still(node, ms + 600);
       break;
     case 27:
       mark("elections with slow disks");
       note(node.host() + " stands still, disks are slow");
       for (const auto& each : nodes_) each->disk().set_delay(5 + up_to(40));
-      node.pause_for((ms + 600) * kNsPerMs);
+      stand_still(node, ms + 600);
       break;
     default:
       kill(node);

@@ -179,6 +179,8 @@ void ClusterClient::take_replies() {
     in_.erase(0, length);
     if (waiting_.empty()) throw Violation("a reply to nothing: " + reply.text);
     if (reply.blames_for_hold()) return disconnect();
+    // With so few floors, that of a whole gateway also stops writes that come for the first time.
+    if (workload_.forgets() && reply.error() && reply.code() == "UNKNOWN") return disconnect();
     Waiting& first = waiting_.front();
     first.replies.push_back(std::move(reply));
     if (first.replies.size() < first.asked.requests.size()) continue;

@@ -76,7 +76,7 @@ void ClusterWorld::process_fault(int kind) {
         mark("long tasks");
         keep_busy(node, ms * kNsPerMs);
       } else {
-        node.pause_for(ms * kNsPerMs);
+        stand_still(node, ms);
       }
       break;
     }
@@ -88,6 +88,19 @@ void ClusterWorld::process_fault(int kind) {
       mark("power lost everywhere");
       for (const auto& each : nodes_) lose_power(*each);
   }
+}
+
+// Half of the lengths freeze the clocks too, but not under leases, which rely on them.
+void ClusterWorld::stand_still(ClusterNode& node, int64_t ms) {
+  if (ms % 4 < 2 && !story_.leases) return freeze(node, ms);
+  node.pause_for(ms * kNsPerMs);
+}
+
+void ClusterWorld::freeze(ClusterNode& node, int64_t ms) {
+  note(node.host() + " is frozen with its clocks for " + std::to_string(ms) + " ms");
+  mark("nodes frozen with their clocks");
+  if (searcher_ != nullptr) searcher_->note_clock_step();
+  node.freeze_for(ms * kNsPerMs);
 }
 
 // The node stands still because it is at one task, and tells others so for as long as Beacon would.
@@ -130,7 +143,7 @@ void ClusterWorld::disk_fault(int kind) {
       const int64_t ms = up_to(random_.one_in(4) ? 4000 : 700);
       note(node.host() + ": the disk stalls for " + std::to_string(ms) + " ms");
       mark("stalled disks");
-      node.disk().stall_until(reactor_.clock().mono_ns() + ms * kNsPerMs);
+      node.disk().stall_until(node.mono_ns() + ms * kNsPerMs);
       break;
     }
     case 10:

@@ -65,6 +65,8 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   }
   if (story_.is_short()) {
     options.gateway_port = kGatewayPort;
+    // Trials need their replies. In the other stories, a handful of clients overfill the table.
+    options.collections.outcome_bytes = story_.forgets ? 2 << 10 : 32 << 10;
     if (!random_.one_in(4)) options.memory_limit = 0;  // Cooling values takes a simulation long.
   }
   return knobs;
@@ -176,8 +178,7 @@ ClusterWorld::Hosts ClusterWorld::doors(Door kind) const {
   for (const auto& node : nodes_) {
     if (node->mode() == Mode::kCoordinator) continue;
     if (kind == Door::kMembersGateway) {
-      const uint16_t port = node->options().gateway_port;
-      if (port != 0) found.push_back(node->host() + ":" + std::to_string(port));
+      if (node->options().gateway_port != 0) found.push_back(node->gateway_door());
     } else if (node->keeps_data() == (kind == Door::kDirect)) {
       found.push_back(node->host());
     }

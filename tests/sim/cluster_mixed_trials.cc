@@ -43,6 +43,9 @@ void ClusterWorld::try_mixtures() {
   decisions_late_ms_ = 20 + up_to(10);
   for (const auto trial : trials) (this->*trial)();
   decisions_late_ms_ = 0;
+  try_replica_beside_transaction();
+  try_full_table();
+  try_frozen_primary();  // It comes last, because a replica whose clock is behind answers no reads.
   note("the trials end");
 }
 
@@ -260,6 +263,114 @@ void ClusterWorld::lose_replies(const Probe& client) {
   for (const std::string& host : others) net_.reset(host, gateway);
   net_.heal_all();
   mark("trials: lost replies");
+}
+
+// C1. A script bids while the auction is open, which it reads at another shard. Once the closing is
+// acknowledged, a replica must show every bid that there will be. Either shard may be the home.
+void ClusterWorld::try_replica_beside_transaction() {
+  constexpr char kBid[] =
+      "if redis.call('get', ARGV[1]) ~= 'yes' then return 0 end "
+      "return redis.call('rpush', ARGV[2], 'bid')";
+  if (story_.shape != Story::Shape::kCluster) return;
+  const auto bidder = probe_gateway(), closer = probe_gateway();
+  for (size_t round = 0; round < 4; ++round) {
+    const std::vector<std::string> keys = key_of_each_shard("auction" + std::to_string(round));
+    const std::string &open = keys[0], &bids = keys[1];
+    std::vector<Member> replicas = members_of(shard_of(bids));
+    std::erase(replicas, primary(shard_of(bids))->core(shard_of(bids))->self());
+    const ClusterNode& replica = *nodes_[replicas[random_.below(replicas.size())].node - 1];
+    const auto reader = probe(replica.gateway_door());
+    note("a trial reads beside a transaction at " + reader->door());
+    call(*reader, {"READONLY"});
+    call(*reader, {"LLEN", bids});
+    call(*closer, {"SET", open, "yes"});
+    pledges_late_ms_ = 30 + up_to(10);
+    bidder->send({"EVAL", kBid, "2", keys[round % 2], keys[1 - round % 2], open, bids});
+    reactor_.run_for(up_to(15));
+    call(*closer, {"SET", open, "no"});
+    const Request counts[] = {{"LLEN", bids},
+                              {"EVAL_RO", "return redis.call('llen', KEYS[1])", "1", bids}};
+    const int64_t shown = call(*reader, counts[round / 2]).number;
+    const int64_t made = expect(*bidder, "C4: a script over shards", kPromptMs).number;
+    pledges_late_ms_ = 0;
+    if (shown != made) {
+      throw Violation("C1: " + reader->door() + " shows " + std::to_string(shown) + " of " +
+                      std::to_string(made) + " bids after the auction was closed");
+    }
+    if (made > 0) mark("trials: reads at replicas beside transactions");
+  }
+}
+
+// I42. A gateway does not hear the reply to a write, and asks again only when other clients have
+// pushed it out of the table of replies. Its client may be closed, but the write is done once.
+void ClusterWorld::try_full_table() {
+  constexpr uint64_t kReplyBytes = 4000;  // Longer replies have a bound of their own.
+  const std::string key = "{forgotten}";
+  ClusterNode& leads = *primary(shard_of(key));
+  // In a pair, the link between the members would be cut too.
+  const bool is_pair = members_of(shard_of(key)).size() == 2;
+  Hosts all = is_pair ? doors(ClusterClient::Door::kLoneGateway) : gateways();
+  std::erase(all, leads.gateway_door());
+  if (all.empty()) return;
+  const auto client = probe(all[random_.below(all.size())]), other = probe(leads.gateway_door());
+  const std::string gateway = client->door().substr(0, client->door().find(':'));
+  note("a trial overfills the table of replies while " + gateway + " hears none");
+  call(*client, {"SET", key, "0"});
+  net_.cut_one_way(leads.host(), gateway);
+  client->send({"INCR", key});
+  reactor_.run_for(10);
+  const std::string script =
+      "redis.call('incr', KEYS[1]) return string.rep('x', " + std::to_string(kReplyBytes) + ")";
+  std::vector<std::unique_ptr<Probe>> crowd;
+  while (crowd.size() <= leads.options().collections.outcome_bytes / kReplyBytes) {
+    call(*crowd.emplace_back(probe(other->door())), {"EVAL", script, "1", key + "crowd"});
+  }
+  // The next primary has what is left of the table from its log, a checkpoint or a move.
+  if (random_.one_in(2)) {
+    other->send({"SAVE"});
+    other->next(kPromptMs);
+  }
+  change_primary(slot_of(key), *client);
+  reactor_.run_for(up_to(300));
+  net_.reset(leads.host(), gateway);
+  net_.heal_all();
+  const std::optional<Reply> reply = client->next(4 * kPromptMs);
+  if (!reply && !client->closed()) throw Violation("C4: " + client->door() + " does not answer");
+  settle("a full table of replies");
+  const std::string count = call(*probe_gateway(), {"GET", key}).text;
+  if (count != "1" || (reply && reply->number != 1)) {
+    throw Violation("I42: one increment returns " + (reply ? reply->text : "nothing") +
+                    " and leaves " + count);
+  }
+  if (!reply) mark("trials: forgotten writes");
+}
+
+// C1. A frozen primary is replaced. When it goes on, it hears its client before the other members,
+// and by its clocks no time has passed.
+void ClusterWorld::try_frozen_primary() {
+  constexpr int64_t kFrozenMs = 1500, kCutMs = kFrozenMs + 100;
+  const std::string key = "{frozen}";
+  const ShardId shard = shard_of(key);
+  ClusterNode& former = *primary(shard);
+  if (story_.leases || members_of(shard).size() < 3) return;
+  const auto reader = probe(random_.one_in(2) ? former.host() : former.gateway_door());
+  call(*reader, {"SET", key, "old"});
+  cut_off_from_members(former, kCutMs);
+  freeze(former, kFrozenMs);
+  const auto succeeds = [&](const auto& node) {
+    return node.get() != &former && node->shard(shard) != nullptr &&
+           node->shard(shard)->accepts_writes();
+  };
+  if (reactor_.run_until([&] { return std::ranges::any_of(nodes_, succeeds); }, kFrozenMs)) {
+    call(*probe((*std::ranges::find_if(nodes_, succeeds))->host()), {"SET", key, "new"});
+    reader->send({"GET", key});
+    const std::optional<Reply> reply = reader->next(kCutMs);
+    if (reply && !reply->error() && reply->text != "new") {
+      throw Violation("C1: " + reader->door() + " shows an old value after it was frozen");
+    }
+    mark("trials: frozen primaries");
+  }
+  settle("a primary was frozen");
 }
 
 }  // namespace holdfast

@@ -189,6 +189,16 @@ void ClusterNode::pause_for(int64_t ns) {
   process_->reactor.post([] {});  // The pause may have cut a turn short, which must end then.
 }
 
+void ClusterNode::freeze_for(int64_t ns) {
+  if (!running()) return;
+  process_->reactor.freeze_for(ns);
+  pause_for(ns);
+}
+
+int64_t ClusterNode::mono_ns() const {
+  return (process_ != nullptr ? process_->reactor.clock() : reactor_.clock()).mono_ns();
+}
+
 void ClusterNode::say_busy() {
   if (process_->has_peers) process_->keeper->say_busy();
 }

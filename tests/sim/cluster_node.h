@@ -81,12 +81,18 @@ class ClusterNode {
   // Counts the starts; tells whether the process is still the one that an event was meant for.
   uint64_t life() const { return life_; }
   const std::string& host() const { return host_; }
+  // REQUIRES: it has a gateway.port.
+  std::string gateway_door() const { return host_ + ":" + std::to_string(options().gateway_port); }
   NodeId number() const { return knobs_.options.cluster_node; }
   SimDisk& disk() { return *disk_; }
   // Returns the old disk. Without a `disk` the new one is empty, so the next process has another
   // store. REQUIRES: !running().
   std::shared_ptr<SimDisk> replace_disk(std::shared_ptr<SimDisk> disk = nullptr);
   void pause_for(int64_t ns);
+  // Its clocks stand still too, and stay behind until its next process starts.
+  void freeze_for(int64_t ns);
+  // The time that its process and its disk go by.
+  int64_t mono_ns() const;
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
   void step_wall(int64_t us);

@@ -62,6 +62,13 @@ bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& ste
     carry({from.number(), to, step}, decisions_late_ms_ * 1000);
     return true;
   }
+  // The shards that only read hear at once, and the home's own effects wait for their answers.
+  const auto* pledge = std::get_if<Pledge>(&step.body);
+  if (pledges_late_ms_ > 0 && to != 0 &&
+      (pledge != nullptr ? pledge->writes : std::holds_alternative<Pledged>(step.body))) {
+    carry({from.number(), to, step}, pledges_late_ms_ * 1000);
+    return true;
+  }
   // Shards count their keys at moments so far apart that whole transactions fit in between.
   if (decisions_late_ms_ > 0 && to != 0 && count_calls(step, ShardCall::kReadAll) > 0) {
     carry({from.number(), to, step}, up_to(3 * decisions_late_ms_ * 1000));

@@ -29,6 +29,7 @@ void ClusterWorld::run_trials() {
     try_counting();
     try_blocked_clients();
     try_whole_database();
+    try_scan();
     try_messages();
     try_subscriber();
   }
@@ -293,6 +294,56 @@ void ClusterWorld::try_whole_database() {
   const size_t listed = expect(*client, "C16: KEYS", kPauseMs).elements.size();
   if (counted != size || listed != kKeys) throw Violation("C16: DBSIZE or KEYS miscounts");
   settle("a change of the primary");
+}
+
+// C38. Each process orders a table by a seed of its own, and the members are too long for a
+// listpack. The client may go on at another gateway, as one with a pool of connections does.
+void ClusterWorld::try_scan() {
+  constexpr size_t kMembers = 60;
+  constexpr std::pair<const char*, const char*> kKinds[] = {
+      {"HSET", "HSCAN"}, {"SADD", "SSCAN"}, {"ZADD", "ZSCAN"}};
+  const auto& [add, scan] = kKinds[random_.below(std::size(kKinds))];
+  const std::string key = "{scanned}";
+  auto client = probe_gateway();
+  note(std::string("a trial runs ") + scan + " at " + client->door());
+  const int db = select_any(*client);
+  std::set<std::string> unseen;
+  Request fill = {add, key};
+  for (size_t i = 0; i < kMembers; ++i) {
+    const std::string member = std::to_string(i) + std::string(64, 'm');
+    unseen.insert(member);
+    if (fill[0] == "ZADD") fill.emplace_back("1");
+    fill.push_back(member);
+    if (fill[0] == "HSET") fill.emplace_back("1");
+  }
+  call(*client, fill);
+  std::string cursor = "0";
+  const auto go_on = [&] {
+    client->send({scan, key, cursor, "COUNT", "5"});
+    const Reply reply = expect(*client, "C38", kPauseMs);
+    for (const Reply& found : reply.elements.at(1).elements) unseen.erase(found.text);
+    cursor = reply.elements.at(0).text;
+    return cursor != "0";
+  };
+  bool changed = false;
+  for (size_t calls = 0; go_on(); ++calls) {
+    if (calls > 3 * kMembers) throw Violation(std::string("C38: ") + scan + " does not end");
+    if (changed || unseen.size() > kMembers / 2) continue;
+    changed = true;
+    change_primary(owning_slot(db, slot_of(key)), *client);
+    // Most changes take longer than the rest of the scan would.
+    if (random_.one_in(4)) continue;
+    settle("a change of the primary");
+    client = probe_gateway();
+    call(*client, {"SELECT", std::to_string(db)});
+    mark("trials: scans");
+  }
+  if (!unseen.empty()) {
+    throw Violation(std::string("C38: ") + scan + " skips " + std::to_string(unseen.size()) +
+                    " members");
+  }
+  settle("a scan");
+  call(*client, {"DEL", key});
 }
 
 // C18.

@@ -17,6 +17,7 @@
 // or that most members of a group start without for a while; members taken out and back, handovers,
 // processes that are stopped in order. Small logs and checkpoints, so that logs are released.
 //
+// In a story without leases, nodes are also frozen together with their clocks.
 // In a story of transactions, further faults are aimed at their steps (cluster_step_faults.cc).
 //
 // Oracles:
@@ -67,6 +68,7 @@
 //   C34 a subscriber gets every message, in order, or is closed, which no planned change causes
 //   I48 a lost primary is replaced while any one node stays slow
 //   C35 DBSIZE counts a transaction over shards wholly or not at all
+//   C38 a scan of a hash, set or sorted set ends and gives every member, whichever nodes answer it
 // A broken oracle throws Violation.
 #pragma once
 
@@ -175,6 +177,8 @@ class ClusterWorld {
   void disk_fault(int kind);
   void network_fault(int kind);
   void lose_power_in_write(ClusterNode& node, uint64_t changes);
+  void stand_still(ClusterNode& node, int64_t ms);
+  void freeze(ClusterNode& node, int64_t ms);
   void keep_busy(ClusterNode& node, int64_t ns);
   void tell_busy(ClusterNode& node, int64_t until_ns);
   void partition();
@@ -233,6 +237,7 @@ class ClusterWorld {
   void try_counting();
   void try_blocked_clients();
   void try_whole_database();
+  void try_scan();
   void try_messages();
   void try_subscriber();
   void try_large_values();
@@ -254,6 +259,9 @@ class ClusterWorld {
   void limit_memory(uint64_t bytes, bool exceeded);
   void try_pipelines();
   void lose_replies(const Probe& client);
+  void try_full_table();
+  void try_frozen_primary();
+  void try_replica_beside_transaction();
 
   // --- trials of overload: cluster_overload_trials.cc ---
   void try_burst();
@@ -304,6 +312,7 @@ class ClusterWorld {
   bool copy_missing_ = false;  // a disk was replaced, and it may not have everything again
   bool conflicts_on_trial_ = false;
   int64_t decisions_late_ms_ = 0;              // A trial keeps pledges open for so long.
+  int64_t pledges_late_ms_ = 0;                // A trial keeps writers from pledging for so long.
   std::set<size_t> aims_;                      // the kinds of steps that get the next blows
   std::map<ShardId, Sent> first_tries_;        // the newest of each participant
   std::map<AttemptId, int64_t> tried_ns_;      // when each last had a round other than its first

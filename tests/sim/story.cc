@@ -41,6 +41,7 @@ Story::Story(uint64_t seed) {
   cloud = random.one_in(6);
   leases = random.one_in(3);
   ordered = random.one_in(2);
+  forgets = transactions && !mixtures && random.one_in(3);
   if (mixtures) {
     transactions = coordinated();
     parts = true;
@@ -74,6 +75,7 @@ std::string Story::words() const {
   text += ordered ? " ordered" : " unordered";
   if (transactions) text += " transactions";
   if (mixtures) text += " mixtures";
+  if (forgets) text += " forgets";
   return text;
 }
 

@@ -44,14 +44,15 @@ struct Story {
   bool compacts = false;       // Keys, members and tables move in memory all the time.
   bool nearest = false;        // Gateways, and clients that only watch, read at replicas.
   bool cloud = false;          // Nodes have cloud disks.
-  bool leases = false;        // Primaries read under a lease, so no node's clocks may stand still.
-  bool ordered = false;       // Gateways keep the order of a client's commands on different slots.
+  bool leases = false;         // Primaries read under a lease, so no node's clocks may stand still.
+  bool ordered = false;        // Gateways keep the order of a client's commands on different slots.
   // Clients use keys of several shards at once, and faults are aimed at the steps between those.
   // Such a story is short and has little else, so that thousands can be run.
   bool transactions = false;
   // Clients use features together, first in the trials of cluster_mixed_trials.cc. Such a story is
   // short too, and where there are shards it is also one of transactions.
   bool mixtures = false;
+  bool forgets = false;  // In a story of transactions, the table of replies holds only a few.
 };
 
 }  // namespace holdfast

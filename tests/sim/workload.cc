@@ -66,7 +66,8 @@ Workload::Workload(Random& random, const Story& story, int database)
       flushes_(story.flushes && database != 0),
       parts_(story.parts),
       spans_(story.transactions),
-      mixes_(story.mixtures) {
+      mixes_(story.mixtures),
+      forgets_(story.forgets) {
   history_.set_pipelined();
   transactions_.set_pipelined();
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };

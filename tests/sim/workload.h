@@ -81,6 +81,7 @@ class Workload {
   std::optional<Asked> at_gateway(uint32_t client);
   Asked next(uint32_t client);
   bool mixes() const { return mixes_; }
+  bool forgets() const { return forgets_; }
   // Returns reads and writes of one object, which a gateway's client sends all at once.
   std::vector<Asked> pipeline(uint32_t client);
   // Of an object that others write often.
@@ -162,7 +163,7 @@ class Workload {
 
   Random& random_;
   const int database_;
-  const bool one_slot_, rollback_, flushes_, parts_, spans_, mixes_;
+  const bool one_slot_, rollback_, flushes_, parts_, spans_, mixes_, forgets_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;

@@ -10,6 +10,12 @@
 
 namespace holdfast {
 
+void SimClock::freeze_for(int64_t ns) {
+  const int64_t shown_ns = mono_ns();
+  thaws_ns_ = std::max(thaws_ns_, now_ns_ + ns);
+  frozen_ns_ = thaws_ns_ - shown_ns;
+}
+
 TimerId SimReactor::run_after(int64_t delay_ms, Task task) {
   return run_after_ns(timer_due_ns(now_ns_, delay_ms) - now_ns_, std::move(task));
 }
@@ -113,15 +119,17 @@ TimerId SimNodeReactor::run_at(int64_t due_ns, Task task) {
   const TimerId id = shared_.next_timer_id();
   timers_.emplace(id, id);
   shared_.run_after_ns(due_ns - clock_.mono_ns(),
-                       [this, id, run = std::move(task)] { run_task(id, run); });
+                       [this, id, due_ns, run = std::move(task)] { run_task(id, due_ns, run); });
   return id;
 }
 
-void SimNodeReactor::run_task(TimerId id, const Task& task) {
-  if (paused()) {
+// After a freeze, a timer's event comes before the node's own clock shows its time.
+void SimNodeReactor::run_task(TimerId id, int64_t due_ns, const Task& task) {
+  const int64_t left_ns =
+      paused() ? paused_until_ns_ - clock_.shared_time() : due_ns - clock_.mono_ns();
+  if (left_ns > 0) {
     timers_[id] = shared_.next_timer_id();
-    shared_.run_after_ns(paused_until_ns_ - clock_.mono_ns(),
-                         [this, id, task] { run_task(id, task); });
+    shared_.run_after_ns(left_ns, [this, id, due_ns, task] { run_task(id, due_ns, task); });
     return;
   }
   timers_.erase(id);
@@ -138,7 +146,12 @@ void SimNodeReactor::cancel(TimerId timer) {
 }
 
 void SimNodeReactor::pause_for(int64_t ns) {
-  paused_until_ns_ = std::max(paused_until_ns_, clock_.mono_ns() + ns);
+  paused_until_ns_ = std::max(paused_until_ns_, clock_.shared_time() + ns);
+}
+
+void SimNodeReactor::freeze_for(int64_t ns) {
+  pause_for(ns);
+  clock_.freeze_for(ns);
 }
 
 void SimNodeReactor::add_turn_end(Task hook) {

@@ -16,11 +16,13 @@
 // Faults: a node's wall clock may be stepped either way (SimClock::step_wall), its machine may
 // appear to have slept (SimClock::sleep_through), which boot_ns() sees and mono_ns() does not, its
 // boot clock may run fast or slow (SimClock::drift), and its process may stand still while its
-// clocks go on (SimNodeReactor::pause_for; SimNet::pause for what it hears).
+// clocks go on (SimNodeReactor::pause_for; SimNet::pause for what it hears), or together with them,
+// as a paused virtual machine does (SimNodeReactor::freeze_for).
 //
 // Threads: one; post() too.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,12 +40,14 @@ namespace holdfast {
 class SimClock final : public Clock {
  public:
   explicit SimClock(const int64_t& now_ns) : now_ns_(now_ns) {}
-  int64_t mono_ns() override { return now_ns_; }
-  int64_t boot_ns() override { return now_ns_ + asleep_ns_ + now_ns_ / 1'000'000 * drift_ppm_; }
-  int64_t machine_us() override { return kEpochUs + now_ns_ / 1000 + wall_step_us_; }
+  int64_t mono_ns() override { return std::max(now_ns_, thaws_ns_) - frozen_ns_; }
+  int64_t boot_ns() override { return mono_ns() + asleep_ns_ + mono_ns() / 1'000'000 * drift_ppm_; }
+  int64_t machine_us() override { return kEpochUs + mono_ns() / 1000 + wall_step_us_; }
 
   void step_wall(int64_t by_us) { wall_step_us_ += by_us; }
   void sleep_through(int64_t ns) { asleep_ns_ += ns; }
+  // All three clocks stand still for so long, and never make up for it.
+  void freeze_for(int64_t ns);
   // The boot clock runs fast by so many parts in a million. To be set before it is first read.
   void drift(int64_t ppm) { drift_ppm_ = ppm; }
   // What another clock of the same simulation runs on.
@@ -56,6 +60,8 @@ class SimClock final : public Clock {
   int64_t wall_step_us_ = 0;
   int64_t asleep_ns_ = 0;
   int64_t drift_ppm_ = 0;
+  int64_t thaws_ns_ = 0;   // when the last freeze ends, in shared time
+  int64_t frozen_ns_ = 0;  // the length of all freezes until then
 };
 
 class SimReactor final : public Reactor {
@@ -144,11 +150,13 @@ class SimNodeReactor final : public Reactor {
   bool stopped() const { return stopped_; }
   // Nothing of the node runs for so long; what falls due meanwhile runs then, in its order.
   void pause_for(int64_t ns);
+  // The same, but the node's clocks and timers stand still too, so it cannot tell afterwards.
+  void freeze_for(int64_t ns);
   bool paused() const { return clock_.shared_time() < paused_until_ns_; }
 
  private:
   TimerId run_at(int64_t due_ns, Task task);
-  void run_task(TimerId id, const Task& task);
+  void run_task(TimerId id, int64_t due_ns, const Task& task);
 
   SimReactor& shared_;
   const std::string name_;
