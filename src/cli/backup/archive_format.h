@@ -29,8 +29,7 @@
 
 namespace holdfast {
 
-inline constexpr std::string_view kPacks = "packs", kManifests = "manifests",
-                                  kReplaced = "replaced";
+inline constexpr std::string_view kPacks = "packs", kManifests = "manifests", kMarks = "replaced";
 
 // One run of `holdfast backup`.
 struct ArchiveWriterId {
@@ -48,7 +47,7 @@ struct ObjectName {
 };
 // The name of the object which says that another writer has followed this one.
 inline std::string replaced_mark(const ArchiveWriterId& writer) {
-  return ObjectName{writer}.in(kReplaced);
+  return ObjectName{writer}.in(kMarks);
 }
 // Of these names, the objects in that folder, in their order. Files of others are left out.
 std::vector<ObjectName> objects_in(std::string_view folder, const std::vector<std::string>& names);

@@ -106,7 +106,7 @@ Status ArchiveReader::list() {
   if (!names.ok()) return names.status();
   manifests_ = objects_in(kManifests, names.value());
   packs_ = objects_in(kPacks, names.value());
-  marks_ = objects_in(kReplaced, names.value());
+  marks_ = objects_in(kMarks, names.value());
   if (manifests_.empty() && std::ranges::binary_search(names.value(), "shards")) {
     return Status::invalid(place_ +
                            " has the files of a backup that was made in a plain directory: copy "

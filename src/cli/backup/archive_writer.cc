@@ -49,9 +49,9 @@ Status remove_before(ObjectStore& store, uint64_t number, const ArchiveWriterId&
     }
     // A writer's mark goes with its last manifest. That of writer 0 stays.
     const auto kept = std::ranges::find_if_not(manifests, is_old);
-    for (const ObjectName& mark : objects_in(kReplaced, names.value())) {
+    for (const ObjectName& mark : objects_in(kMarks, names.value())) {
       if (kept != manifests.end() && mark.writer < kept->writer && mark.writer.generation != 0) {
-        unneeded.push_back(mark.in(kReplaced));
+        unneeded.push_back(mark.in(kMarks));
       }
     }
     if (unneeded.size() < std::exchange(left, unneeded.size())) wait.extend();
