@@ -9,6 +9,8 @@
 #include "cli/rotate/own_login.h"
 #include "node/config/config.h"
 #include "node/dashboard/steps.h"
+#include "resp/acl/access.h"
+#include "resp/acl/revoked.h"
 
 namespace holdfast {
 namespace {
@@ -66,6 +68,12 @@ void complete_from_this_machine(bool has_host, ServerChoice* server) {
   const char* given = std::getenv("HOLDFAST_PASSWORD");
   if (!server->user.empty() || !server->password.empty() || given != nullptr) return;
   server->password = own_password(machine.node);
+  // Such a key works only on this machine, but the tool also asks the others.
+  if (server->password.starts_with(kLocalKey) && !machine.node.cluster_secret.empty()) {
+    const std::string& previous = machine.node.cluster_previous_secret;
+    server->password =
+        Access::password_of_gateway(previous.empty() ? machine.node.cluster_secret : previous);
+  }
 }
 
 }  // namespace holdfast
