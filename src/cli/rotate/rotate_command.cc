@@ -92,6 +92,7 @@ class Rotation {
     return survey_.shared.users.contains(user_) && hashes_.size() > 1;
   }
   bool is_under_way() const {
+    if (has_old_password() && is_newest(file_.current())) return true;
     const auto remark = survey_.shared.settings.find(std::string(kRotationOf) + user_);
     return has_old_password() && remark != survey_.shared.settings.end() &&
            remark->second == hashes_.back();
