@@ -121,7 +121,8 @@ Result<std::vector<std::string>> missing_users(RespClient& theirs, RespClient& o
   // Where the applications have been given users of their own, `default` is the administrator,
   // whose rights the clients of Redis's `default` are not to get.
   const auto is_new = [&wanted](const auto& each) {
-    return each.second.on && !wanted.value().contains(each.first);
+    const bool writes_keys = (" " + each.second.rights).contains(" ~");
+    return each.second.on && writes_keys && !wanted.value().contains(each.first);
   };
   const bool has_administrator =
       std::ranges::any_of(found.value(), is_new) && found.value()["default"].needs_password();

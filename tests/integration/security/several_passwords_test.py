@@ -1,8 +1,9 @@
 """Passwords that a user gets by hand, and those that it must not get."""
 import os
+import subprocess
 
 from fixtures.backups import holdfast
-from fixtures.harness import Client, Server, check, check_equal, main, wait_for
+from fixtures.harness import BINARY, Client, Server, check, check_equal, main, wait_for
 from fixtures.importing import QUICK_SYNC
 from fixtures.reference import Redis
 
@@ -42,6 +43,20 @@ def test_cut_over_does_not_give_the_administrator_to_the_clients_of_redis():
             holdfast("cut-over", "--port", server.port,
                      env=os.environ | {"HOLDFAST_PASSWORD": "admin", "REDISCLI_AUTH": theirs})
             check(c.error("AUTH", "default", theirs).startswith("WRONGPASS"), "the login")
+
+
+def test_cut_over_does_not_take_a_backup_user_for_the_applications():
+    with Redis(*QUICK_SYNC, "--requirepass", "theirs") as redis, \
+            Server("resp.password=admin") as server, Client(server.port) as c:
+        c("AUTH", "admin")
+        c("ACL", "SETUSER", "backup", "on", ">secret", "%R~*", "+psync")
+        c("CONFIG", "SET", "masterauth", "theirs")
+        c("REPLICAOF", "127.0.0.1", redis.port)
+        wait_for("the copy", lambda: b"master_link_status:up" in c("INFO", "replication"))
+        done = subprocess.run([BINARY, "cut-over", "--port", str(server.port)], text=True,
+                              capture_output=True, timeout=60, env=os.environ | {
+                                  "HOLDFAST_PASSWORD": "admin", "REDISCLI_AUTH": "theirs"})
+        check(done.returncode != 0 and "SETUSER default" in done.stdout + done.stderr, done)
 
 
 if __name__ == "__main__":
