@@ -90,8 +90,8 @@ const std::string& CheckedRead::begin_round() {
   return text_;
 }
 
-// The first round may only have had old stamps. If no transaction is under way, the second is
-// therefore tried without holding any back.
+// The first round may only have had old stamps, so the second is tried without holding any
+// transaction back.
 CheckedRead::Verdict CheckedRead::judge(std::span<const std::string_view> answers) {
   constexpr uint32_t kMostRounds = 200;
   HF_ASSERT(rounds_ > 0);
@@ -109,7 +109,7 @@ CheckedRead::Verdict CheckedRead::judge(std::span<const std::string_view> answer
   if (rounds_ == kMostRounds) {
     return {.error = "-TRYAGAIN Transactions over several shards kept changing the keys\r\n"};
   }
-  probes_ = is_busy || (!probes_ && rounds_ > 1);
+  probes_ = rounds_ > 1 && (is_busy || !probes_);
   return {.asks_again = true};
 }
 

@@ -160,6 +160,7 @@ bool IndexCall::catch_up() {
 bool IndexCall::complete(search::Index& index) {
   if (!catch_up(index)) return false;
   if (!index.complete() && c_.stands_in()) throw AskPrimary{};  // Its index may be there by now.
+  if (!index.complete()) progress_->hold = nullptr;  // No transaction is to wait for a build.
   // No turn ends within a transaction, so the indexes that it builds and drops would pile up.
   if (!may_pause() && !index.complete()) c_.server.indexing().of(shard_of(index)).free_dropped();
   while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {
