@@ -81,6 +81,8 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
       const uint32_t taken = hash_take_due(hash->collection(), now_ms, kPerEntry, &fields);
       if (taken == 0) {
         for (Part* page : paged_table(hash)->cold_due_pages(now_ms)) {
+          // A page that cannot be read must not keep the cycle busy, so only progress hurries it.
+          *more = *more || deleted > 0 || page->fetching;
           shard.keyspace().parts().fetch_page(*page, nullptr);
         }
         fetching.push_back(key.slot);
