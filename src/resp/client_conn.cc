@@ -225,7 +225,9 @@ std::string_view ClientConn::refusal_of_queue(size_t before, size_t bytes) {
 bool ClientConn::query_buffer_over_limit(size_t added) {
   const size_t bytes = buffer_.size() + parser_.partial_arguments() * sizeof(std::string_view);
   largest_bulk_ = std::max(largest_bulk_, parser_.bulk_bytes());
-  if (bytes > Allowance::kUnasked && has_grown_much(bytes - added, bytes) &&
+  // Only a source has a limit of its own, and its requests cannot be refused.
+  const bool may_refuse = query_buffer_limit() == ClientConn::query_buffer_limit();
+  if (may_refuse && bytes > Allowance::kUnasked && has_grown_much(bytes - added, bytes) &&
       !clients_.memory().has_free(kCopiesOfRequest * (bytes - std::min(bytes, largest_bulk_)))) {
     evict("there is no memory for its request");
     return true;
