@@ -268,6 +268,8 @@ Status Node::make_server() {
   hooks.lets_expire = std::bind_front(&Timekeeper::lets_expire, timekeeper_.get());
   hooks.shutdown = [this] { stop(); };
   hooks.rewrite = [this](const Options& options) {
+    // The next start must not refuse what is saved.
+    if (Status fits = check_role(options); !fits.ok()) return fits;
     return rewrite_config(options, system_.disk, server_->hooks().store_format());
   };
   hooks.disk = &system_.disk;

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from fixtures.harness import BINARY, base_port, check, check_equal, main, run
+from fixtures.harness import BINARY, Server, base_port, check, check_equal, free_ports, main, run
 from fixtures.slips import (KEYS, SECRET, count, deployment, door, everyone, lone_gateway,
                             wait_for_status, write)
 
@@ -28,6 +28,20 @@ def test_a_password_needs_a_secret_beyond_loopback(role):
     check_equal(complaint("10.0.0.1", "resp.password=word", SECRET), "")
     check_equal(complaint("10.0.0.1", "resp.password=word", "cluster.require_secret=no"), "")
     check_equal(complaint("127.0.0.2", "resp.password=word"), "")
+
+
+def test_no_password_is_saved_that_the_next_start_would_refuse(tmp_path):
+    link, port = free_ports(2)
+    config = tmp_path / "member.yaml"
+    config.write_text(f"cluster: {{replication: raft, node: 1, listen: '0.0.0.0:{link}'}}\n")
+    with Server("cluster.node=1", f"cluster.members=1=127.0.0.1:{link}/{port}", f"resp.port={port}",
+                config=config) as server:
+        server.wait_admitted()
+        with server.client() as c:
+            c("CONFIG", "SET", "requirepass", "word")
+            check("cluster.secret" in c.error("CONFIG", "REWRITE"), "the advice")
+        server.stop()
+        server.start()
 
 
 @pytest.mark.parametrize("shape", ["group", "cluster"])
