@@ -20,12 +20,11 @@ accepted such a service before.
 
 {{/*
 The key of the secret that has the dashboard's password. A secret from an older chart has no such
-key, and a program before 0.4.0 would leave the dashboard open without it.
+key, and neither may an existing one that Helm cannot look into.
 */}}
 {{- define "holdfast.httpKey" -}}
 {{- $keys := (lookup "v1" "Secret" .Release.Namespace (include "holdfast.secret" .)).data }}
-{{- $old := and .Values.existingSecret (regexMatch "^v?0\\.[123]\\b" (toString .Values.image.tag)) }}
-{{- (empty $keys | ternary (not $old) (hasKey ($keys | default dict) "http-password")) | ternary "http-password" "password" }}
+{{- (empty $keys | ternary (empty .Values.existingSecret) (hasKey ($keys | default dict) "http-password")) | ternary "http-password" "password" }}
 {{- end }}
 
 {{/* The domain of the pods' names. */}}
