@@ -2,6 +2,7 @@
 #include "server/memory_limit.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include "base/assert.h"
@@ -70,6 +71,20 @@ void MemoryLimit::add(Shard& shard) {
   const Keyspace& keyspace = shard.keyspace();
   // A start leaves values on the device only if memory is short.
   if (keyspace.cold().count() + keyspace.parts().cold_count() > 0) was_short_ = true;
+}
+
+// Once a volatile policy has evicted all that it may, values move to the device as without one.
+bool MemoryLimit::policy_has_keys() const {
+  using enum EvictionPolicy;
+  const EvictionPolicy policy = options_.memory_policy;
+  if (policy == kNone || is_default()) return false;
+  constexpr std::array kOfAllKeys = {kAllKeysLru, kAllKeysLrm, kAllKeysLfu, kAllKeysRandom};
+  return std::ranges::contains(kOfAllKeys, policy) || shards_.any([](Shard& shard) {
+    for (DbId db = 0; db < kDbCount; ++db) {
+      if (shard.keyspace().size_with_expiry(db) > 0) return true;
+    }
+    return false;
+  });
 }
 
 void MemoryLimit::want(const Object& object) {
@@ -322,14 +337,14 @@ uint64_t MemoryLimit::evict_owed() {
 
 void MemoryLimit::share_among_shards() {
   const uint64_t limit = bytes();
+  const bool cools = !policy_has_keys();
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
     const uint64_t share = limit / hosted_.size();
     if (is_default() && !(was_short_ && shard.cold_values().supported())) {
       shard.keyspace().parts().set_memory(0, 0);
     } else {
-      shard.keyspace().parts().set_memory(
-          limit, share, is_default() || options_.memory_policy == EvictionPolicy::kNone);
+      shard.keyspace().parts().set_memory(limit, share, cools);
     }
     shard.keyspace().parts().set_stuck(over_ && !frees_);
     if (limit == 0 || shard.replica() == nullptr) continue;

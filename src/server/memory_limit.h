@@ -139,9 +139,8 @@ class MemoryLimit {
     int64_t at_ns = 0;
   };
 
-  bool evicts() const {
-    return options_.memory_policy != EvictionPolicy::kNone && !is_default() && !host_.follows();
-  }
+  bool policy_has_keys() const;
+  bool evicts() const { return policy_has_keys() && !host_.follows(); }
   uint64_t stretched() const { return bytes() + stretch_; }
   bool can_be_freed() const { return !exhausted_ && (evicts() || can_cool()); }
   bool can_cool() const {

@@ -221,6 +221,14 @@ def test_a_hash_beyond_the_limit_may_have_expiring_fields_on_every_page():
         check_peak(server, 16)
 
 
+def test_values_leave_memory_when_a_volatile_policy_has_nothing_to_evict():
+    with Server("memory.limit=16mb", "memory.policy=volatile-lfu") as server, server.client() as c:
+        send(c, (("SET", i, noise(i, 1000), "EX", 1000) for i in range(5000)))
+        fill_hash(c, 0, 40_000)
+        check_equal(c("HGET", "hash:0", 7), noise(7, 1000))
+        check_equal(c("DBSIZE"), 1)
+
+
 def test_hexpire_does_not_fill_memory_with_cold_hashes():
     with Server("memory.limit=16mb") as server, server.client() as c:
         send(c, (("HSET", i, "f", noise(i, 20_000)) for i in range(5000)), 20)
