@@ -192,9 +192,11 @@ def test_data_goes_on_without_coordinators_and_views_stay():
         primary, epoch = cluster.whole(), cluster.epoch()
         for name in ("c1", "c2"):
             cluster.servers[name].kill()
-        with cluster.client("c3") as c:
-            wait_for("no leader", lambda: c.error("VIEW",
-                                                  "LIST").startswith(("CLUSTERDOWN", "MOVED")))
+
+        def has_no_leader():
+            with cluster.client("c3") as c:  # A leader that resigns drops what it cannot confirm.
+                return c.error("VIEW", "LIST").startswith(("CLUSTERDOWN", "MOVED"))
+        wait_for("no leader", has_no_leader)
         with cluster.client(primary) as c:
             check_equal(c("SET", "k", "alone"), "OK")
         # The primary dies; a minority moves nothing.
