@@ -33,8 +33,8 @@ def test_a_password_needs_a_secret_beyond_loopback(role):
 def test_no_password_is_saved_that_the_next_start_would_refuse(tmp_path):
     link, port = free_ports(2)
     config = tmp_path / "member.yaml"
-    config.write_text(f"cluster: {{replication: raft, node: 1, listen: '0.0.0.0:{link}'}}\n")
-    with Server("cluster.node=1", f"cluster.members=1=127.0.0.1:{link}/{port}", f"resp.port={port}",
+    config.write_text("cluster.replication: raft\n")
+    with Server("cluster.node=1", f"cluster.members=1=0.0.0.0:{link}/{port}", f"resp.port={port}",
                 config=config) as server:
         server.wait_admitted()
         with server.client() as c:

@@ -319,7 +319,8 @@ def evicts_evenly(nodes):
             check_equal(c("CONFIG", "SET", "maxmemory", f"{LIMIT_MB // 2}mb"), "OK")
             keys_within(LIMIT_MB // 2)
             c("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
-            check(fill(c, KEYS // 8 // STEP * STEP, "stays") > 0, "more than fits was taken")
+            check_equal(fill(c, KEYS // 8 // STEP * STEP, "stays"), 0, "refused")
+            check(len(keys_within(LIMIT_MB // 2)) > KEYS // 8 - STEP, "keys without an expiry went")
 
 
 def test_a_cluster_evicts_evenly_from_its_shards():
