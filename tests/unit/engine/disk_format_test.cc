@@ -85,12 +85,12 @@ TEST_CASE("disk format: a superblock") {
     CHECK(!decode_superblock(block.span(), 0, 1).value().has_value());
     block.data()[byte] ^= 1;
   }
-  for (const uint32_t other : {0, 6}) {
+  for (const uint32_t other : {0, 7}) {
     store_fixed(block.data() + 8, other);
     const Hash128 hash = hash128(block.span().first(4080));
     store_fixed(block.data() + 4080, hash);
     CHECK(decode_superblock(block.span(), 0, 1).status().message() ==
-          "the store has format " + std::to_string(other) + "; this version reads formats 1 to 5");
+          "the store has format " + std::to_string(other) + "; this version reads formats 1 to 6");
   }
   // One of format 1 stays one until the next is written.
   Superblock old = example();

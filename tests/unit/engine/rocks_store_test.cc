@@ -193,7 +193,7 @@ TEST_CASE("rocks store: another format version, or a damaged one, is refused" *
   }
   const Status status = try_open(f.directory());
   CHECK(status.code() == Code::kInvalid);
-  CHECK(status.message().find("format version 4; this holdfast reads version 3") !=
+  CHECK(status.message().find("format version 5; this holdfast reads version 4") !=
         std::string::npos);
   RawStore raw(f.directory());
   raw.put(raw.state(), key, good);

@@ -319,7 +319,8 @@ TEST_CASE("publish: what a client sends to itself counts for its output limit at
                std::string(100'000, 'x')});
   client.received(50);
   CHECK(client.closed());
-  CHECK(f.run({"GET", "copies"}) == bulk("3"));
+  // A script's messages go out when it has ended, so it counts all who were subscribed.
+  CHECK(f.run({"GET", "copies"}) == bulk("20"));
   CHECK(info_field(f, "client_output_buffer_limit_disconnections") == "1");
 }
 
