@@ -569,7 +569,7 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
     const Image& image = slice_[i];
     if (image.ref != 0) keyspace_.parts().drop_head(image.ref);  // V2
     if (image.erase) continue;
-    if (image.in_parts) parts_.end(refs[i]);
+    const bool is_complete = !image.in_parts || parts_.end(refs[i]);
     const KeyRef key = key_of(image);
     Object* object = keyspace_.find(image.db, key);
     const bool same = object != nullptr && !object->dirty() && !object->has_ref() &&
@@ -577,6 +577,7 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
                       (!all_committed_ || image.mod_seq <= committed_.last.seq);
     if (same) {
       object->set_ref(refs[i]);
+      if (!is_complete) rewrite(image.db, key, refs[i]);  // The device may answer next time.
     } else {
       keyspace_.replace_record(image.db, key, refs[i], committed_.last.seq);
     }

@@ -123,8 +123,35 @@ bool ColdValues::Awaited::add(std::string_view entry) {
     is_surprise = is_surprise || !values_.is_fetching(object);
     values_.fetch(db, keyspace.key(object.key()), object, await(object.ref()), Until::kRead);
   };
-  visit_cold_values(entry, keyspace, add_value, [&](Part& page) { is_surprise |= add(page); });
+  std::vector<Part*> pages;
+  visit_cold_values(entry, keyspace, add_value, [&pages](Part& page) { pages.push_back(&page); });
+  if (takes_turns(entry, pages)) return is_surprise;
+  for (Part* page : pages) is_surprise |= add(*page);
   return is_surprise;
+}
+
+// Returns whether the pages are too many to be kept, and has excerpts of them read, but only once.
+bool ColdValues::Awaited::takes_turns(std::string_view entry, std::span<Part* const> pages) {
+  if (pages.size() < 2) return false;
+  uint64_t page_bytes = 0, excerpt_bytes = 0;
+  for (const Part* page : std::unordered_set(pages.begin(), pages.end())) page_bytes += page->size;
+  const Parts& any = *pages.front()->owner;
+  if (!any.takes_turns(page_bytes, 0)) return false;
+  std::vector<std::pair<const PagedTable*, std::vector<std::string_view>>> named;
+  (void)read_checked_effects(entry, values_.keyspace_, [&](const Effect& effect) {
+    const PagedTable* table = edited_table(effect, values_.keyspace_);
+    if (table == nullptr) return;
+    named.emplace_back(table, PagedTable::names_in(effect.type, Reader(effect.value)));
+    excerpt_bytes += table->demand_of(named.back().second).excerpt_bytes;
+  });
+  if (!any.takes_turns(page_bytes, excerpt_bytes)) return false;
+  if (excerpts_) return true;
+  excerpts_.emplace([this] {
+    if (!waits()) arrived_();
+  });
+  for (const auto& [table, names] : named) excerpts_->add(*table, names);
+  excerpts_->start();
+  return true;
 }
 
 bool ColdValues::Awaited::add(Part& page) {
@@ -140,13 +167,15 @@ ColdValues::Done ColdValues::Awaited::await(RecordRef ref) {
   ++count_;
   return lifetime_.guard([this] {
     HF_ASSERT(count_ > 0);
-    if (--count_ == 0) arrived_();
+    --count_;
+    if (!waits()) arrived_();
   });
 }
 
 void ColdValues::Awaited::release() {
   for (const RecordRef ref : pinned_) parts_.unpin(ref);
   pinned_.clear();
+  excerpts_.reset();
 }
 
 void ColdValues::load_later(RecordRef ref) {

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
@@ -21,6 +22,7 @@
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "store/keyspace.h"
+#include "store/parts/excerpt_reader.h"
 #include "store/parts/part_reader.h"
 #include "store/parts/value_builder.h"
 
@@ -55,7 +57,8 @@ class ColdValues {
     uint64_t entry_bytes_ = 0, value_bytes_ = 0;
   };
 
-  // Fetches what one entry needs, and keeps it in memory until release().
+  // Fetches what one entry needs, and keeps it in memory until release(). Of many pages it keeps
+  // only excerpts.
   class Awaited {
    public:
     // `arrived` is called when all that was asked for has been read.
@@ -69,18 +72,20 @@ class ColdValues {
     // applying the entry finds and reports. True: some of it was not on its way yet.
     bool add(std::string_view entry);
     bool add(Part& page);
-    bool waits() const { return count_ > 0; }
+    bool waits() const { return count_ > 0 || (excerpts_ && excerpts_->under_way()); }
     void release();
 
    private:
     bool takes(RecordRef ref) const { return count_ < kMaxAhead && !pinned_.contains(ref); }
     Done await(RecordRef ref);
+    bool takes_turns(std::string_view entry, std::span<Part* const> pages);
 
     ColdValues& values_;
     PartStore& parts_;
     const Done arrived_;
     std::unordered_set<RecordRef> pinned_;
     size_t count_ = 0;
+    std::optional<ExcerptReader> excerpts_;
     Lifetime lifetime_;
   };
 

@@ -342,6 +342,7 @@ Status Shard::empty_memory() {
   checkpoint_.start([&ended](const Status& status) { ended = status; });
   while (!ended) options_.turn();
   checkpoint_.set_all_committed(false);
+  keyspace_.parts().collect(UINT64_MAX);
   cold_values_.cool(UINT64_MAX, kBudgetUs);
   return *ended;
 }

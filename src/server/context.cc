@@ -72,10 +72,14 @@ void CommandContext::need_pages() {
     if (needs.is_too_large) throw ValueTooLarge();
     std::vector<Part*> pages;
     for (const Needs::Found& found : needs.cold) {
-      if (found.shard == shard_) pages.insert(pages.end(), found.pages.begin(), found.pages.end());
+      if (found.shard != shard_ || found.is_for_names) continue;
+      pages.insert(pages.end(), found.pages.begin(), found.pages.end());
     }
-    if (pages.empty()) return;
+    if (pages.empty() && needs.named_page_bytes == 0) return;
     keyspace_->parts().load(pages);
+    for (const auto& [table, names] : needs.named) {
+      if (table->pages().store() == &keyspace_->parts()) table->load(names);
+    }
   }
 }
 

@@ -49,6 +49,18 @@ uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 
 // A new primary must not be held up, because its clients wait for it.
 bool is_replica(const Shard& shard) { return shard.replica()->core().role() != Role::kPrimary; }
 
+// An undo leaves new pages in a value that counts as unchanged, so no checkpoint would write them.
+void write_undone_pages(Shard& shard) {
+  Keyspace& keyspace = shard.keyspace();
+  for (const auto& [db, name] : keyspace.parts().keys_of_changed_pages()) {
+    const KeyRef key = keyspace.key(name);
+    const Object* object = keyspace.find(db, key);
+    if (paged_table(object) == nullptr || !object->has_ref()) continue;
+    shard.checkpoint().rewrite(db, key, object->ref());
+    shard.checkpoint().start();
+  }
+}
+
 uint64_t keys_of(Shard& shard) {
   uint64_t keys = 0;
   for (DbId db = 0; db < kDbCount; ++db) keys += shard.keyspace().size(db);
@@ -220,7 +232,10 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
   const bool covers_more = shard.commit_seq() > checkpoint.finished_seq();
   if (checkpoint.has_reshapes() || (covers_more && (fruitless || much) && !futile))
     checkpoint.start();
-  const bool may_find = !looked && (changed || checkpoint.running());
+  // Patched pages free their memory without cool(), and only when a checkpoint has caught up.
+  const bool has_patches = keyspace.parts().changed_page_bytes() > limit / 64;
+  if (has_patches && fruitless && !changed && !checkpoint.running()) write_undone_pages(shard);
+  const bool may_find = (!looked || has_patches) && (changed || checkpoint.running());
   // The buffers of reads count as data until they have arrived.
   const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;
   if (!fruitless || may_find || passes) *exhausted = false;

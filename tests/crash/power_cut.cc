@@ -88,7 +88,7 @@ struct Life {
       replicas.emplace_back(reactor, engine, 1 << 30, kind.cold, id);
       replicas.back().large_values = true;
       replicas.back().noise = kind.noise;
-      replicas.back().cuts_tables = kind.cuts;
+      replicas.back().cuts_tables = replicas.back().patches_pages = kind.cuts;
       if (kind.renames) replicas.back().rename_often();
       replicas.back().shard.events().on_failure = [this](const Status& why) { failure = why; };
       if (!opened.ok()) continue;

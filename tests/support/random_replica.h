@@ -8,6 +8,7 @@
 #include "base/random.h"
 #include "replica/required_format.h"
 #include "replica/shard.h"
+#include "store/parts/excerpt_reader.h"
 #include "store/types/hyperloglog.h"
 #include "tests/support/contents.h"
 #include "tests/support/random_effects.h"
@@ -107,7 +108,10 @@ struct RandomReplica {
     if (what < 20) return shard.emit(Effect::set_expiry(db, key, expiry));
     if (what < 25) return copy(random, db, key, expiry);
     if (what < 35) return shard.emit(Effect::put_string(db, key, value, expiry));
-    const auto emit = [this](const Effect& effect) { shard.emit(effect); };
+    const auto emit = [this](const Effect& effect) {
+      if (patches_pages && !shard.undo().is_begun()) leave_excerpts_for(effect);
+      shard.emit(effect);
+    };
     RandomEffects effects(random, keyspace, db, key, emit);
     Object* object = keyspace.find_value(db, key);
     if (cuts_tables && random.one_in(8)) return count_distinct(random, db, key, object);
@@ -118,6 +122,18 @@ struct RandomReplica {
     } else {
       shard.emit(Effect::put_string(db, key, value, expiry));
     }
+  }
+
+  // Pages are so short here that no effect would take excerpts of them by itself.
+  void leave_excerpts_for(const Effect& effect) {
+    PagedTable* table = edited_table(effect, keyspace);
+    if (table == nullptr) return;
+    const auto names = PagedTable::names_in(effect.type, Reader(effect.value));
+    table->load(names);
+    ExcerptReader reader([] {});
+    reader.add(*table, names);
+    reader.start();
+    keyspace.parts().cool_recent(UINT64_MAX);
   }
 
   // As PFADD does. Like pages of tables, it needs store format 5.
@@ -203,6 +219,7 @@ struct RandomReplica {
   uint64_t keys = 60;  // in each of three databases
   bool renames_often = false;
   bool cuts_tables = false;
+  bool patches_pages = false;
   const bool cold;
   bool large_values = false;
   bool noise = false;  // some values of 64 KiB to 1 MiB that lz4 leaves alone

@@ -164,28 +164,56 @@ bool PartsWriter::write_some() {
       ++written_;
     }
   }
-  for (size_t seen = 0; next_ != nullptr && seen < kSliceParts && bytes_.size() < kSliceBytes;
+  for (size_t seen = 0;
+       next_ != nullptr && seen < kSliceParts && bytes_.size() + fetching_bytes_ < kSliceBytes;
        ++seen, next_ = hold_->next(*next_)) {
-    if (next_->ref == 0) add(*next_);
+    if (!next_->has_record()) next_->data != nullptr ? add(*next_) : add_when_fetched(*next_);
     numbers_.add(next_->number);
   }
-  write_slice();
+  if (fetching_bytes_ == 0) write_slice();
   return true;
 }
 
-void PartsWriter::end(RecordRef ref) {
+bool PartsWriter::end(RecordRef ref) {
   HF_ASSERT(written_ > 0);
-  const auto& [frozen, groups_bytes, head] = values_.front();
+  const auto& [frozen, groups_bytes, head, is_complete] = values_.front();
+  const bool was_complete = is_complete;
   keyspace_.parts().set_head(
       ref, {frozen.hold, frozen.head.size, frozen.head.mod_seq, frozen.log, groups_bytes});
   values_.pop_front();
   --written_;
+  return was_complete;
 }
 
 void PartsWriter::add(Part& part) {
   HF_ASSERT(part.data != nullptr);  // V4
-  if (part.ref == 0) part.number = keyspace_.parts().new_number();
-  encode_part(part.owner->home()->type, part, part.bytes(), &bytes_);
+  if (!part.has_record()) part.number = keyspace_.parts().new_number();
+  add(part, part.bytes());
+}
+
+// A page whose base is damaged is as lost as that, but must not hold up the checkpoint. So the head
+// names it without a record, which a start takes for damage (V3), and it stays patched.
+void PartsWriter::add_when_fetched(Part& page) {
+  HF_ASSERT(base_of(page) != nullptr);  // V4
+  page.number = keyspace_.parts().new_number();
+  fetching_bytes_ += page.size;
+  keyspace_.parts().fetch(page, lifetime_.guard([this, &page](const Result<std::string>& bytes) {
+    try {
+      if (bytes.ok() || page.data != nullptr) {
+        add(page, bytes.ok() ? bytes.value() : page.bytes());
+      } else {
+        add(page, page.owner->read(page));
+      }
+    } catch (const ValueUnreadable&) {
+      values_[written_].is_complete = false;  // The read has reported the damage.
+    }
+    fetching_bytes_ -= page.size;
+    if (fetching_bytes_ == 0) write_slice();
+  }));
+}
+
+void PartsWriter::add(Part& part, std::string_view bytes) {
+  encode_part(part.owner->home()->type, part, bytes, &bytes_);
   slice_.push_back(&part);
   ends_.push_back(bytes_.size());
 }
@@ -195,7 +223,8 @@ void PartsWriter::write_slice() {
   std::vector<RecordWrite> writes;
   for (size_t i = 0, at = 0; i < slice_.size(); at = ends_[i++]) {
     const PartsHome& home = *slice_[i]->owner->home();
-    writes.push_back({{home.db, slot_of(home.key), home.key, slice_[i]->ref},
+    const RecordRef old = slice_[i]->has_record() ? slice_[i]->ref : 0;
+    writes.push_back({{home.db, slot_of(home.key), home.key, old},
                       false,
                       std::string_view(bytes_).substr(at, ends_[i] - at)});
   }
@@ -243,7 +272,7 @@ bool PartsWriter::tidy() {
 
 void PartsWriter::reset() {
   lifetime_.renew();
-  queued_of_base_ = taken_ = written_ = 0;
+  queued_of_base_ = fetching_bytes_ = taken_ = written_ = 0;
   values_.clear();
   hold_ = nullptr;
   next_ = nullptr;

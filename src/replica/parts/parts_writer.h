@@ -46,8 +46,9 @@ class PartsWriter {
   bool write_some();
   // The image of the n-th value's head. REQUIRES: all parts are written.
   std::string_view head(size_t n) const { return values_[n].head; }
-  // The first value is done, and its head has that record.
-  void end(RecordRef ref);
+  // The first value is done, and its head has that record. False: the head names a page that could
+  // not be written, because its base is damaged.
+  bool end(RecordRef ref);
 
   // The part is to be written elsewhere. `image`: of its record; empty if that is damaged. False:
   // its bytes are nowhere else.
@@ -68,6 +69,7 @@ class PartsWriter {
     FrozenValue frozen;
     uint64_t groups_bytes;
     std::string head = {};
+    bool is_complete = true;
   };
   struct Queued {
     Hold hold;  // keeps the part from being freed
@@ -79,6 +81,8 @@ class PartsWriter {
   void prepare_pages(DbId db, Object& object);
   void queue_base(Parts& base);
   void add(Part& part);
+  void add(Part& part, std::string_view bytes);
+  void add_when_fetched(Part& page);
   void write_slice();
 
   Engine& engine_;
@@ -96,6 +100,7 @@ class PartsWriter {
   std::deque<Queued> queue_;
   size_t taken_ = 0;  // so many of them are in the slice
 
+  uint64_t fetching_bytes_ = 0;  // of the patched pages that the slice waits for
   std::vector<Part*> slice_;
   std::vector<size_t> ends_;  // of their images in bytes_
   std::string bytes_;

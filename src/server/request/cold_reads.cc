@@ -26,6 +26,16 @@ void ColdReads::add(Shard& shard, Read read) {
   go_on();
 }
 
+void ColdReads::start_excerpts() {
+  excerpts_.start();
+  charge_excerpts();
+}
+
+void ColdReads::charge_excerpts() {
+  charge_.take(excerpts_.bytes() - excerpt_bytes_);
+  excerpt_bytes_ = excerpts_.bytes();
+}
+
 // The device gets only some at a time, so that the reads of other requests need not wait for all.
 void ColdReads::go_on() {
   for (; begun_ < reads_.size() && reading_ < ColdValues::kMaxAhead; ++begun_) {

@@ -16,6 +16,7 @@
 #include "base/budget.h"
 #include "base/lifetime.h"
 #include "replica/shards.h"
+#include "store/parts/excerpt_reader.h"
 
 namespace holdfast {
 
@@ -31,9 +32,14 @@ class ColdReads {
   // A value or page that is in memory already is only kept there. REQUIRES: it has a record.
   void add(Shard& shard, DbId db, const Object& object, bool keeps = true);
   void add(Shard& shard, const Part& page) { add(shard, {shard.id(), page.ref, page.size}); }
+  // What is added to these is read after start_excerpts().
+  ExcerptReader& excerpts() { return excerpts_; }
+  void start_excerpts();
   uint64_t bytes() const { return charge_.bytes(); }
   // A shard that goes drops its callbacks, each of which holds a reference to `alive`.
-  bool under_way() const { return reading_ > 0 && lifetime_.alive().use_count() > 2; }
+  bool under_way() const {
+    return (reading_ > 0 && lifetime_.alive().use_count() > 2) || excerpts_.under_way();
+  }
 
  private:
   // The data may change before its turn, so a read names what it is for.
@@ -48,6 +54,7 @@ class ColdReads {
 
   void add(Shard& shard, Read read);
   void go_on();
+  void charge_excerpts();
   void begin(Shard& shard, const Read& read);
 
   Shards& shards_;
@@ -55,6 +62,11 @@ class ColdReads {
   const std::function<void()> done_;
   std::vector<Read> reads_;
   size_t begun_ = 0, reading_ = 0;
+  uint64_t excerpt_bytes_ = 0;  // that are charged
+  ExcerptReader excerpts_{[this] {
+    charge_excerpts();
+    if (!under_way()) done_();
+  }};
   Lifetime lifetime_;
 };
 

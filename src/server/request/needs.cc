@@ -104,19 +104,30 @@ void Needs::add_found(Found found) {
   std::erase_if(found.pages, [this](const Part* page) { return !added_.insert(page).second; });
   if (found.object->cold() ? !added_.insert(found.object).second : found.pages.empty()) return;
   if (found.object->cold()) cold_bytes += found.object->cold_size().bytes;
-  for (const Part* page : found.pages) cold_bytes += page->size;
+  for (const Part* page : found.pages) {
+    cold_bytes += page->size;
+    if (!found.is_for_names || page->data != nullptr) continue;
+    named_page_bytes += page->size;
+    ++named_pages;
+  }
   cold.push_back(std::move(found));
 }
 
-void Needs::add_members(Found found, std::span<const std::string_view> names) {
+void Needs::add_members(Found found, std::vector<std::string_view> names) {
   const PartStore& parts = found.shard->keyspace().parts();
-  found.pages = parts.pages_to_read(paged_table(found.object)->pages_of(names));
-  uint64_t bytes = 0;
-  for (const Part* page : found.pages) bytes += page->size;
+  PagedTable* table = paged_table(found.object);
+  PagedTable::Demand demand = table->demand_of(names);
+  const uint64_t bytes = std::min(demand.cold_bytes, demand.excerpt_bytes);
   // A source that is refused would have to send a whole copy.
   const bool fits = parts.has_room(bytes) || caller == Caller::kSource;
   is_too_large |= !fits;
-  if (fits) add_found(std::move(found));
+  if (!fits) return;
+  named.push_back({table, std::move(names)});
+  excerpt_bytes += demand.excerpt_bytes;
+  found.pages = parts.pages_to_read(std::move(demand.pages));
+  found.is_for_names = true;
+  add_found(std::move(found));
+  takes_turns |= named_pages > 1 && table->pages().takes_turns(named_page_bytes, excerpt_bytes);
 }
 
 void Needs::members(size_t argument, size_t first, size_t step) {
@@ -125,7 +136,7 @@ void Needs::members(size_t argument, size_t first, size_t step) {
   if (paged_table(found.object) == nullptr) return;
   std::vector<std::string_view> names;
   for (size_t i = first; i < args.size(); i += step) names.push_back(args[i]);
-  add_members(std::move(found), names);
+  add_members(std::move(found), std::move(names));
 }
 
 void Needs::tables(Probe probe) {
@@ -139,12 +150,16 @@ void Needs::tables(Probe probe) {
   for (Found& input : inputs) {
     const PagedTable* table = paged_table(input.object);
     if (table == nullptr) continue;
-    if (probe == Probe::kNone || &input == &inputs.front() ||
-        elements_of(inputs.front()) >= table->pages().count()) {
-      is_too_large |= !input.shard->keyspace().parts().has_room(table->pages().bytes());
+    const PartStore& parts = input.shard->keyspace().parts();
+    const uint64_t probes = elements_of(inputs.front()), bytes = table->pages().bytes();
+    const uint64_t least = probes * Excerpt::kBytesOfName;
+    const bool is_short = probes < table->pages().count() ||
+                          (table->pages().takes_turns(bytes, least) && parts.has_room(least));
+    if (probe == Probe::kNone || &input == &inputs.front() || !is_short) {
+      is_too_large |= !parts.has_room(bytes);
       add_value(input, Pages::kAll);
     } else {
-      const std::vector<std::string> names = members_in_memory(inputs.front().object);
+      const auto& names = probes_.emplace_back(members_in_memory(inputs.front().object));
       add_members(input, std::vector<std::string_view>(names.begin(), names.end()));
     }
   }

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <set>
 #include <span>
 #include <string>
@@ -21,6 +22,8 @@
 #include "store/types/list_search.h"
 
 namespace holdfast {
+
+class PagedTable;
 
 inline bool has_cold_data(Shard& shard) {
   return shard.keyspace().cold().may_exist() || shard.keyspace().parts().cold_count() > 0;
@@ -42,6 +45,11 @@ class Needs {
     const Object* object = nullptr;
     std::vector<Part*> pages = {};  // those that are needed, if the object itself is in memory
     bool is_guess = false;          // A script has declared the key, and may never read it.
+    bool is_for_names = false;      // Excerpts of the pages would do.
+  };
+  struct Named {
+    PagedTable* table;
+    std::vector<std::string_view> names;
   };
   struct Search {
     Collection list;
@@ -85,10 +93,13 @@ class Needs {
 
   std::vector<Found> cold;  // Each value and each page is there once.
   uint64_t cold_bytes = 0;
+  std::vector<Named> named;  // All are here, also if nothing of them has to be read.
+  bool takes_turns = false;  // The pages of those names are too many to be kept.
+  uint64_t named_pages = 0, named_page_bytes = 0, excerpt_bytes = 0;
   std::vector<Search> searches;
   // Asks for blocks of a volume. It returns true if all are here, and else calls back later.
   std::function<bool(const std::function<void()>&)> blocks;
-  bool is_too_large = false;   // The pages of a hash or set are left out, because they do not fit.
+  bool is_too_large = false;   // What is needed of a hash or set is left out: it does not fit.
   bool awaits_copies = false;  // The copies of the shard have to end first.
 
  private:
@@ -96,11 +107,12 @@ class Needs {
 
   Found find(int logical_db, std::string_view name) const;
   void add_value(Found found, Pages which);
-  void add_members(Found found, std::span<const std::string_view> names);
+  void add_members(Found found, std::vector<std::string_view> names);
   void add_found(Found found);
 
-  const CommandSpec* spec_ = nullptr;  // of the command that is being added
-  std::set<const void*> added_;        // objects and pages
+  const CommandSpec* spec_ = nullptr;           // of the command that is being added
+  std::set<const void*> added_;                 // objects and pages
+  std::list<std::vector<std::string>> probes_;  // the text of names that are no arguments
 };
 
 // These are the functions of many rows.

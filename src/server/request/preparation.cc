@@ -28,6 +28,11 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
   constexpr int64_t kCopiesLookMs = 50;
   constexpr int64_t kLookMs = 1000;  // Nobody calls back if the shard goes.
   if (awaits_reads()) return wake_after(kLookMs);
+  if (reads_.excerpts().has_work()) {
+    if (!has_turn(UINT64_MAX)) return wake_after(kLookMs);
+    reads_.start_excerpts();
+    if (awaits_reads()) return wake_after(kLookMs);
+  }
   for (const Met& met : met_) needs.add_kept(*met.command, met.words, met.db);
   for (const auto& [db, key] : wholes_) needs.add_copy(db, key);
   for (const Needs::Search& needed : needs.searches) {
@@ -38,7 +43,8 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
     if (found.object->cold()) memory_.want(*found.object);
   }
   if (!has_room && !needs.cold.empty() && asked_ == kUnasked) return State::kLacksRoom;
-  const size_t missing = needs.cold.size() + (needs.blocks ? 1 : 0);
+  const size_t missing =
+      needs.cold.size() + (needs.blocks ? 1 : 0) + (needs.takes_turns ? needs.named_pages : 0);
   if (missing > 0 && missing <= asked_ / 2) {
     const bool has_rivals = starts_ > 0 && std::ranges::any_of(needs.cold, is_on_its_way);
     if (!has_turn(has_rivals ? UINT64_MAX : reads_.bytes() + needs.cold_bytes)) {
@@ -57,11 +63,16 @@ Preparation::State Preparation::step(Needs& needs, bool has_room) {
 void Preparation::fetch(const Needs& needs) {
   uint64_t guessed = 0;
   for (const Needs::Found& found : needs.cold) {
+    if (found.is_for_names && needs.takes_turns) continue;
     if (found.is_guess) guessed += bytes_of_value(*found.object);
     if (found.is_guess && guessed > limit() / 2) continue;
     const bool keeps = !found.is_guess || guessed <= limit() / kShareOfLimit;
     if (found.pages.empty()) reads_.add(*found.shard, found.db, *found.object, keeps);
     for (const Part* page : found.pages) reads_.add(*found.shard, *page);
+  }
+  if (needs.takes_turns) {
+    for (const auto& [table, names] : needs.named) reads_.excerpts().add(*table, names);
+    reads_.start_excerpts();
   }
   met_values_ = {};
   awaits_blocks_ = needs.blocks && !needs.blocks(lifetime_.guard([this] {
@@ -170,7 +181,8 @@ bool Preparation::meet(const Command& command, const Needs& needs) {
   if (!met_.insert({{needs.args.begin(), needs.args.end()}, needs.db, &command}).second) {
     return false;
   }
-  met_bytes_ += needs.cold_bytes;
+  met_bytes_ += needs.takes_turns ? needs.cold_bytes - needs.named_page_bytes + needs.excerpt_bytes
+                                  : needs.cold_bytes;
   if (!may_start_over() && met_bytes_ > limit() / 2) return false;
   const uint64_t reads = std::max<uint64_t>(needs.cold.size(), 1) + needs.cold_bytes / kBytesOfRead;
   const bool starts_over = widen(needs) || reads > reads_left_;
@@ -204,6 +216,10 @@ void Preparation::meet(ValuesAreCold values) {
 
 void Preparation::meet(Shard& shard, const PageIsCold& cold) {
   HF_ASSERT(may_start_over());
+  if (!cold.draws.empty()) {
+    reads_.excerpts().add(*cold.page->owner->table, cold.draws);
+    return start_over();
+  }
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
   const std::vector<Part*> pages =
       cold.needed.empty() ? shard.keyspace().parts().cold_pages_around(*cold.page, neighbours)

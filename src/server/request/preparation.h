@@ -69,7 +69,7 @@ class Preparation final : public BranchPreparation {
   // the spot.
   bool meet(const Command& command, const Needs& needs);
   // The request starts over for these pages. If only one is known, each start brings four times
-  // as many of its neighbours as the last.
+  // as many of its neighbours as the last. A large draw waits until it is the first in the line.
   void meet(Shard& shard, const PageIsCold& cold);
   void meet(ValuesAreCold values);
 

@@ -212,18 +212,17 @@ std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db) {
   return std::nullopt;
 }
 
-std::vector<Part*> table_pages_for(const Effect& effect, Keyspace& keyspace) {
-  if (!edits_collection(effect.type) || !is_hash_or_set(edited_type(effect.type))) return {};
+PagedTable* edited_table(const Effect& effect, Keyspace& keyspace) {
+  if (!edits_collection(effect.type) || !is_hash_or_set(edited_type(effect.type))) return nullptr;
   const Object* object = keyspace.find(effect.db, effect.key);
-  const PagedTable* table = paged_table(object);
-  if (table == nullptr || object->type() != edited_type(effect.type)) return {};
-  return table->pages_of(effect.type, Reader(effect.value));
+  return object != nullptr && object->type() == edited_type(effect.type) ? paged_table(object)
+                                                                         : nullptr;
 }
 
 void load_pages(const Effect& effect, Keyspace& keyspace) {
   if (!edits_collection(effect.type) || mutant(Mutant::kApplyWithoutPages)) return;
-  if (const std::vector<Part*> pages = table_pages_for(effect, keyspace); !pages.empty()) {
-    return pages.front()->owner->load(pages);
+  if (PagedTable* table = edited_table(effect, keyspace)) {
+    return table->load(PagedTable::names_in(effect.type, Reader(effect.value)));
   }
   const ObjectType type = edited_type(effect.type);
   const Object* object = is_queue(type) ? keyspace.find(effect.db, effect.key) : nullptr;

@@ -28,6 +28,8 @@
 
 namespace holdfast {
 
+class PagedTable;
+
 inline bool has_key(EffectType type) {
   return type <= EffectType::kSetExpiry || type == EffectType::kPutValue ||
          type >= EffectType::kRename;
@@ -125,11 +127,11 @@ bool parse_slots_image(std::string_view image, SlotRange* slots);
 // The slots in which the effect removes all keys of that database, if there are any.
 std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db);
 
-// Brings the pages into memory that apply() will need (V5). Throws ValueUnreadable.
+// Reads the pages that apply() will need (V5). Throws ValueUnreadable.
 void load_pages(const Effect& effect, Keyspace& keyspace);
-// Returns those pages if the effect is on a hash or set. They can be known before the effects in
-// front of it are applied, because no effect changes which names a cold page is for.
-std::vector<Part*> table_pages_for(const Effect& effect, Keyspace& keyspace);
+// Null unless the effect edits a hash or set in pages. What it needs of those can be read before
+// the effects in front of it are applied, because no effect takes a name out of reach (P4).
+PagedTable* edited_table(const Effect& effect, Keyspace& keyspace);
 // Changes the keyspace. The only caller of Keyspace's changing half. True when the effect took the
 // last element out of a collection, which is gone now.
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace);

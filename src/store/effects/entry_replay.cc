@@ -5,6 +5,7 @@
 #include <unordered_set>
 
 #include "base/mutant.h"
+#include "store/parts/paged_table.h"
 
 namespace holdfast {
 namespace {
@@ -228,8 +229,11 @@ void visit_cold_values(std::string_view entry, Keyspace& keyspace,
       !read_entry_header(entry).ok())
     return;
   (void)read_checked_effects(entry, keyspace, [&](const Effect& effect) {
-    for (Part* page : table_pages_for(effect, keyspace)) {
-      if (keyspace.parts().find_cold_page(page->ref) != nullptr) visit_page(*page);
+    if (const PagedTable* table = edited_table(effect, keyspace)) {
+      const auto demand = table->demand_of(PagedTable::names_in(effect.type, Reader(effect.value)));
+      for (Part* page : demand.pages) {
+        if (keyspace.parts().find_cold_page(page->ref) != nullptr) visit_page(*page);
+      }
     }
     const bool renames = effect.type == EffectType::kRename;
     if (!renames && !needs_value(effect.type)) return;

@@ -6,6 +6,8 @@
 #include <tuple>
 
 #include "base/assert.h"
+#include "store/parts/excerpt_reader.h"
+#include "store/parts/part_store.h"
 #include "store/types/hash_table.h"
 #include "store/types/set_table.h"
 
@@ -33,6 +35,19 @@ PageEntry as_page_entry(const SetEntry& entry) { return {entry.member(), {}, 0};
 bool adds_name(EffectType type) {
   return type == EffectType::kHashSet || type == EffectType::kHashUpdate ||
          type == EffectType::kSetAdd;
+}
+
+bool removes_name(EffectType type) {
+  return type == EffectType::kHashDelete || type == EffectType::kSetRemove;
+}
+
+bool changes_page(EffectType type, bool is_there) {
+  return is_there ? type != EffectType::kSetAdd : adds_name(type);
+}
+
+PageEntry edited_entry(EffectType type, const PageEntry& was, const PageEntry& operand) {
+  return {operand.field(), (type == EffectType::kHashExpire ? was : operand).value(),
+          (type == EffectType::kHashUpdate ? was : operand).expire_at_ms()};
 }
 
 PageEntry take_operand(EffectType type, Reader& in) {
@@ -64,6 +79,7 @@ PagedTable::PagedTable(ObjectType type, Collection table, const CollectionLimits
       pages_(std::make_shared<Parts>()),
       table_(table) {
   HF_ASSERT(can_take(type, table));
+  pages_->table = this;
   with_table(type_, table_, [this](auto& whole) {
     whole.changes.reset();
     seed = whole.seed();
@@ -74,9 +90,13 @@ PagedTable::PagedTable(ObjectType type, Collection table, const CollectionLimits
 }
 
 PagedTable::PagedTable(ObjectType type, Parts& pages, const CollectionLimits& limits)
-    : type_(type), page_bytes_(table_page_bytes(limits)), pages_(pages.shared_from_this()) {}
+    : type_(type), page_bytes_(table_page_bytes(limits)), pages_(pages.shared_from_this()) {
+  pages_->table = this;
+}
 
 PagedTable::~PagedTable() {
+  HF_ASSERT(pages_->table == this);
+  pages_->table = nullptr;
   destroy_table(type_, table_);
   Parts::let_go(std::move(pages_));
 }
@@ -129,8 +149,10 @@ bool PagedTable::destroy_some(Collection& value, uint64_t* budget) {
 
 // --- finding pages ---
 
+uint64_t PagedTable::hash_of_name(std::string_view name) const { return hash_of(name, seed); }
+
 uint32_t PagedTable::position_of(std::string_view name) const {
-  return static_cast<uint32_t>(HashTable::Table::position_of(hash_of(name, seed)));
+  return static_cast<uint32_t>(HashTable::Table::position_of(hash_of_name(name)));
 }
 
 // Returns the index of the first page that begins behind the position.
@@ -161,10 +183,40 @@ std::vector<Part*> PagedTable::pages_of(std::span<const std::string_view> names)
   return pages;
 }
 
-std::vector<Part*> PagedTable::pages_of(EffectType type, Reader operands) const {
+std::vector<std::string_view> PagedTable::names_in(EffectType type, Reader operands) {
   std::vector<std::string_view> names;
   while (operands.ok() && !operands.at_end()) names.push_back(take_operand(type, operands).field());
-  return pages_of(names);
+  return names;
+}
+
+PagedTable::Demand PagedTable::demand_of(std::span<const std::string_view> names) const {
+  Demand demand;
+  for (const std::string_view text : names) {
+    const PageName name{position_of(text), text};
+    Part* page = listed_page(name.position);
+    if (page == nullptr) continue;
+    if (page->data == nullptr && is_at_hand(*page, name)) {
+      demand.excerpt_bytes += page->excerpt->memory_of(name);
+      continue;
+    }
+    demand.pages.push_back(page);
+    if (page->data == nullptr) demand.excerpt_bytes += Excerpt::kBytesOfName + text.size();
+  }
+  make_distinct(&demand.pages);
+  for (const Part* page : demand.pages) demand.cold_bytes += page->data == nullptr ? page->size : 0;
+  return demand;
+}
+
+void PagedTable::load(std::span<const std::string_view> names) {
+  const Demand demand = demand_of(names);
+  if (demand.cold_bytes == 0) return;
+  if (!pages_->loads_in_turns(demand.cold_bytes, demand.excerpt_bytes)) {
+    return pages_->load(demand.pages);
+  }
+  pages_->expect_room_for_load(demand.excerpt_bytes);
+  ExcerptReader reader;
+  reader.add(*this, names);
+  reader.read_on_the_spot();
 }
 
 // --- cutting ---
@@ -228,6 +280,8 @@ std::optional<PageEntry> PagedTable::find(std::string_view name) {
   const uint32_t position = position_of(name);
   Part* page = page_at(position);
   if (page == nullptr) return std::nullopt;
+  if (!is_at_hand(*page, {position, name})) load({&name, 1});
+  if (page->data == nullptr) return page->excerpt->find({position, name});
   const TablePage entries = read(*page);
   const std::optional<uint32_t> index = entries.find(position, name);
   return index ? std::optional(entries.entry(*index)) : std::nullopt;
@@ -283,9 +337,62 @@ Part* PagedTable::pick_page(Random& random) {
   }
 }
 
+bool PagedTable::draws_in_turns(uint64_t count) const {
+  const PartStore* store = pages_->store();
+  if (store == nullptr || count < 2 || listed_.empty()) return false;
+  const uint64_t bytes = pages_->bytes();
+  const uint64_t page_bytes = std::min<uint64_t>(count, listed_.size()) * (bytes / listed_.size());
+  const uint64_t excerpt_bytes = count * (Excerpt::kBytesOfName + bytes / size_);
+  return pages_->takes_turns(page_bytes, excerpt_bytes) && store->has_room(excerpt_bytes) &&
+         !is_in_memory();
+}
+
+bool PagedTable::has_drawn() {
+  if (drawn_.empty()) return false;
+  if (pages_->store() == nullptr || !pages_->leases().lasts(drawn_lease_)) forget_drawn();
+  return !drawn_.empty();
+}
+
+// Returns nothing for a name that is absent, or would have to be read.
+std::optional<PageEntry> PagedTable::find_drawn(uint64_t hash) const {
+  const auto position = static_cast<uint32_t>(HashTable::Table::position_of(hash));
+  const Part* page = listed_page(position);
+  std::optional<PageEntry> found;
+  const auto look_at = [&](const PageEntry& entry) {
+    if (!found && hash_of_name(entry.field()) == hash) found = entry;
+  };
+  if (page != nullptr && page->data != nullptr) {
+    const TablePage entries(*page, page->bytes());
+    uint32_t at = entries.lower_bound(position);
+    while (at < entries.count() && entries.position(at) == position) look_at(entries.entry(at++));
+  } else if (page != nullptr && page->excerpt != nullptr) {
+    page->excerpt->visit(look_at);
+  }
+  return found;
+}
+
+// Some more are drawn than are missing, because others may remove or take some meanwhile.
+void PagedTable::expect_drawn(uint64_t count, Random& random) {
+  if (has_drawn()) std::erase_if(drawn_, [this](uint64_t hash) { return !find_drawn(hash); });
+  if (drawn_.size() >= count) return;
+  const bool defers = pages_->store()->defers_reads();
+  std::vector<PageDraw> draws(defers ? count - drawn_.size() + count / 8 + 8 : count);
+  const Part* page = nullptr;
+  for (PageDraw& draw : draws) {
+    page = pick_page(random);
+    const uint64_t position = page->from + random.below(uint64_t{page->to} - page->from + 1);
+    draw = {static_cast<uint32_t>(position), static_cast<uint32_t>(random.next())};
+  }
+  if (defers) throw PageIsCold{page, {}, std::move(draws)};
+  ExcerptReader reader;
+  reader.add(*this, draws);
+  reader.read_on_the_spot();
+}
+
 // A request that starts over would pick other pages, and never find them in memory. So the picks
 // are kept, and go to whoever draws once their pages have come.
 void PagedTable::expect_draws(uint64_t count, Random& random) {
+  if (draws_in_turns(count)) return expect_drawn(count, random);
   if (count > listed_.size() + 1) return load_all();
   std::vector<Part*> pages;
   uint64_t ready = 0;
@@ -301,6 +408,12 @@ void PagedTable::expect_draws(uint64_t count, Random& random) {
 
 PageEntry PagedTable::draw(Random& random) {
   HF_ASSERT(size_ > 0);
+  while (has_drawn()) {
+    std::swap(drawn_[random.below(drawn_.size())], drawn_.back());
+    const std::optional<PageEntry> entry = find_drawn(drawn_.back());
+    drawn_.pop_back();
+    if (entry) return *entry;
+  }
   while (true) {
     for (size_t i = picked_.size(); i-- > 0;) {
       Part* page = listed_page(picked_[i]);
@@ -329,15 +442,18 @@ void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) c
       visit(as_page_entry(*entry));
     });
   }
+  const auto visit_if_due = [&](const PageEntry& entry) {
+    if (limit == 0 || entry.expire_at_ms() == 0 || entry.expire_at_ms() > now_ms) return;
+    --limit;
+    visit(entry);
+  };
   for (const auto& [due_ms, page] : due_) {
-    if (due_ms > now_ms) return;
-    if (page->data == nullptr) continue;
-    const TablePage entries(*page, page->bytes());
-    for (uint32_t i = 0; i < entries.count(); ++i) {
-      const PageEntry entry = entries.entry(i);
-      if (entry.expire_at_ms() == 0 || entry.expire_at_ms() > now_ms) continue;
-      if (limit-- == 0) return;
-      visit(entry);
+    if (due_ms > now_ms || limit == 0) return;
+    if (page->data != nullptr) {
+      const TablePage entries(*page, page->bytes());
+      for (uint32_t i = 0; i < entries.count(); ++i) visit_if_due(entries.entry(i));
+    } else if (page->excerpt != nullptr) {
+      page->excerpt->visit(visit_if_due);
     }
   }
 }
@@ -356,12 +472,13 @@ std::vector<Part*> PagedTable::cold_due_pages(int64_t now_ms) const {
 uint64_t PagedTable::count_due(int64_t now_ms) const {
   pages_->load(cold_due_pages(now_ms));
   uint64_t count = 0;
-  visit_due(now_ms, UINT32_MAX, [&count](const PageEntry&) { ++count; });
+  if (const HashTable* rest = uncut_hash()) {
+    rest->visit_due(now_ms, UINT32_MAX, [&count](const HashEntry*) { ++count; });
+  }
   for (const auto& [due_ms, page] : due_) {
     if (due_ms > now_ms) break;
-    if (page->data != nullptr) continue;
-    const std::string bytes = pages_->read(*page);
-    count += TablePage(*page, bytes).count_due(now_ms);
+    const std::string bytes = page->data == nullptr ? pages_->read(*page) : std::string();
+    count += TablePage(*page, bytes.empty() ? page->bytes() : bytes).count_due(now_ms);
   }
   return count;
 }
@@ -417,12 +534,15 @@ void PagedTable::apply(EffectType type, Reader& operands) {
 // Applies the operands that are for the same page as the first, and returns their number.
 size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
   const uint32_t position = operands.front().position;
-  const Part* page = page_at(position);
-  HF_ASSERT(page == nullptr || page->data != nullptr);  // V5
+  Part* page = page_at(position);
   const Range range = page == nullptr ? free_range(position) : Range{page->from, page->to};
-  const TablePage old = page == nullptr ? TablePage() : TablePage(*page, page->bytes());
   operands = {operands.begin(),
               std::ranges::upper_bound(operands, range.to, {}, &Operand::position)};
+  if (page != nullptr && page->data == nullptr) {
+    patch(type, operands, *page);
+    return operands.size();
+  }
+  const TablePage old = page == nullptr ? TablePage() : TablePage(*page, page->bytes());
   size_t bytes = old.bytes_of(0, old.count());
   for (Operand& each : operands) {
     const std::optional<uint32_t> found = old.find(each.position, each.entry.field());
@@ -430,16 +550,14 @@ size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
     each.index = found ? *found : old.lower_bound(each.position);
     bytes += each.entry.field().size() + each.entry.value().size() + 2 * kMaxVarintBytes;
   }
-  const auto changes = [type](const Operand& each) {
-    return each.is_there ? type != EffectType::kSetAdd : adds_name(type);
-  };
+  const auto changes = [type](const Operand& each) { return changes_page(type, each.is_there); };
   if (std::ranges::none_of(operands, changes)) return operands.size();
   // Names of one position are in no order in a page.
   std::ranges::sort(operands, {}, [](const Operand& each) {
     return std::tuple(each.index, each.is_there, each.position, each.entry.field());
   });
 
-  const bool removes = type == EffectType::kHashDelete || type == EffectType::kSetRemove;
+  const bool removes = removes_name(type);
   PageMaker made(bytes);
   uint32_t copied = 0;
   for (const Operand& each : operands) {
@@ -448,9 +566,7 @@ size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
     copied = each.index + (each.is_there ? 1 : 0);
     if (removes) continue;
     const PageEntry was = each.is_there ? old.entry(each.index) : PageEntry();
-    made.add(each.position,
-             {each.entry.field(), (type == EffectType::kHashExpire ? was : each.entry).value(),
-              (type == EffectType::kHashUpdate ? was : each.entry).expire_at_ms()});
+    made.add(each.position, edited_entry(type, was, each.entry));
   }
   made.add(old, copied, old.count());
   size_ = size_ + made.page().count() - old.count();
@@ -458,6 +574,27 @@ size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
   replace(index, replaced, made.page(), range);
   if (removes && made.page().count() > 0) join_if_small(index);
   return operands.size();
+}
+
+// A hold may see the old page, so the new one gets a copy of its excerpt.
+void PagedTable::patch(EffectType type, std::span<const Operand> operands, Part& page) {
+  HF_ASSERT(page.excerpt != nullptr);  // V5
+  std::optional<Excerpt> made;
+  for (const Operand& each : operands) {
+    const PageName name{each.position, each.entry.field()};
+    const std::optional<PageEntry> was = page.excerpt->find(name);
+    if (!changes_page(type, was.has_value())) continue;
+    if (!made) made = *page.excerpt;
+    const PageEntry entry = edited_entry(type, was.value_or(PageEntry()), each.entry);
+    made->put(name, removes_name(type) ? std::nullopt : std::optional(entry));
+  }
+  if (!made) return;
+  if (made->base == nullptr) made->base = &page;
+  const uint32_t count = made->applied_to({}).count;
+  size_ = size_ + count - page.count;
+  std::vector<Listed> fresh;
+  if (count > 0) divide(std::move(*made), {page.from, page.to}, &fresh);
+  replace(index_behind(page.from) - 1, 1, fresh);
 }
 
 // Only a neighbour that is in memory is joined (P4), and only when nothing lies between them (P2).
@@ -478,6 +615,10 @@ void PagedTable::join_if_small(size_t index) {
 void PagedTable::replace(size_t index, size_t count, const TablePage& entries, Range range) {
   std::vector<Listed> fresh;
   if (entries.count() > 0) divide(entries, 0, entries.count(), range, &fresh);
+  replace(index, count, fresh);
+}
+
+void PagedTable::replace(size_t index, size_t count, std::span<const Listed> fresh) {
   const auto place = listed_.begin() + static_cast<ptrdiff_t>(index);
   for (const Listed& each : fresh) {
     each.page->edited = count > 0;
@@ -494,6 +635,23 @@ void PagedTable::replace(size_t index, size_t count, const TablePage& entries, R
     listed_.insert(listed_.erase(place, place + static_cast<ptrdiff_t>(count)), fresh.begin(),
                    fresh.end());
   }
+}
+
+void PagedTable::divide(Excerpt excerpt, Range range, std::vector<Listed>* out) const {
+  PartLabel label = excerpt.applied_to({});
+  uint32_t border = 0;
+  if (auto upper = label.size > page_bytes_ ? excerpt.split(&border) : std::nullopt) {
+    HF_ASSERT(range.from < border && border <= range.to);  // P1
+    divide(std::move(excerpt), {range.from, border - 1}, out);
+    return divide(std::move(*upper), {border, range.to}, out);
+  }
+  HF_ASSERT(label.count > 0);  // P1
+  label.from = range.from;
+  label.to = range.to;
+  auto* page = new Part();
+  static_cast<PartLabel&>(*page) = label;
+  page->excerpt = new Excerpt(std::move(excerpt));
+  out->push_back({range.from, page});
 }
 
 // Names of one position stay together, because a scan cannot stop between them.

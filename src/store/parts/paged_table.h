@@ -11,8 +11,9 @@
 //   P1  the ranges of the pages are disjoint and in order, and no page is empty.
 //   P2  a name that is in the range of a page is not in the table.
 //   P3  a page's label has its first expiry, so only pages that are due are read for expiry.
-//   P4  a range that is in memory, or has no page, stays so through any effect. So the effect can
-//       be undone without a read.
+//   P4  a name that is at hand stays so through any effect: its range is in memory or has no page,
+//       or its page's excerpt knows it. So the effect can be undone without a read.
+//   P5  an excerpt implies the label of its page, and so do the bytes of a patched page.
 //
 // What reads throws ValueUnreadable or PageIsCold. Entries are valid until the next effect, or the
 // end of the turn.
@@ -34,6 +35,7 @@
 #include "base/random.h"
 #include "options/collection_limits.h"
 #include "store/effects/effect_type.h"
+#include "store/parts/excerpt.h"
 #include "store/parts/parts.h"
 #include "store/parts/table_page.h"
 
@@ -72,7 +74,15 @@ class PagedTable {
   // --- the pages that something needs ---
   // Each page is there once, also if it is in memory.
   std::vector<Part*> pages_of(std::span<const std::string_view> names) const;
-  std::vector<Part*> pages_of(EffectType type, Reader operands) const;
+  static std::vector<std::string_view> names_in(EffectType type, Reader operands);
+  struct Demand {
+    std::vector<Part*> pages;    // but for the cold ones whose excerpts are enough
+    uint64_t cold_bytes = 0;     // of those pages
+    uint64_t excerpt_bytes = 0;  // The names of all cold pages take at least so much memory.
+  };
+  Demand demand_of(std::span<const std::string_view> names) const;
+  // Brings the names to hand (P4). Of many pages it keeps only excerpts.
+  void load(std::span<const std::string_view> names);
 
   // --- reading ---
   std::optional<PageEntry> find(std::string_view name);
@@ -80,14 +90,14 @@ class PagedTable {
   uint64_t scan(uint32_t from, uint64_t count, const Visit& visit);
   // Reads all pages together. Throws ValueTooLarge if they do not fit.
   void load_all();
-  // Reads the pages for so many draws together.
+  // Reads the pages for so many draws together, or excerpts of them.
   void expect_draws(uint64_t count, Random& random);
   // Each entry is equally likely. REQUIRES: size() > 0.
   PageEntry draw(Random& random);
 
   // INT64_MAX if no field expires.
   int64_t next_expiry_ms() const;
-  // Visits up to `limit` of the fields that are due and in memory.
+  // Visits up to `limit` of the fields that are due and at hand.
   void visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const;
   // The first cold pages with a field that is due, as many as may be read at a time.
   std::vector<Part*> cold_due_pages(int64_t now_ms) const;
@@ -110,7 +120,7 @@ class PagedTable {
     uint32_t next_entry_ = 0;
   };
 
-  // REQUIRES: the effect's pages are in memory (V5).
+  // REQUIRES: the effect's names are at hand (V5).
   void apply(EffectType type, Reader& operands);
 
   uint64_t seed = 0;  // of the names' hashes; the head has it
@@ -118,6 +128,8 @@ class PagedTable {
   uint32_t place_in_keyspace = UINT32_MAX;
 
  private:
+  friend class ExcerptReader;
+
   struct Range {
     uint32_t from, to;  // both included
   };
@@ -133,6 +145,7 @@ class PagedTable {
   };
 
   const HashTable* uncut_hash() const;
+  uint64_t hash_of_name(std::string_view name) const;
   uint32_t position_of(std::string_view name) const;
   size_t index_behind(uint32_t position) const;
   Part* listed_page(uint32_t position) const;
@@ -141,10 +154,18 @@ class PagedTable {
   Range free_range(uint32_t position) const;
   uint64_t cut(uint32_t position);
   Part* pick_page(Random& random);
+  bool draws_in_turns(uint64_t count) const;
+  void expect_drawn(uint64_t count, Random& random);
+  std::optional<PageEntry> find_drawn(uint64_t hash) const;
+  bool has_drawn();
+  void forget_drawn() { std::vector<uint64_t>().swap(drawn_); }
 
   size_t edit(EffectType type, std::span<Operand> operands);
+  void patch(EffectType type, std::span<const Operand> operands, Part& page);
   void join_if_small(size_t index);
   void replace(size_t index, size_t count, const TablePage& entries, Range range);
+  void replace(size_t index, size_t count, std::span<const Listed> fresh);
+  void divide(Excerpt excerpt, Range range, std::vector<Listed>* out) const;
   void divide(const TablePage& entries, uint32_t first, uint32_t end, Range range,
               std::vector<Listed>* out) const;
   void count_page(Part& page);
@@ -158,6 +179,9 @@ class PagedTable {
   std::set<std::pair<int64_t, Part*>> due_;  // pages with expiring fields, by the first expiry
   // Positions of pages that were drawn, for draws that had to wait until they were read.
   std::vector<uint32_t> picked_;
+  // Likewise the hashes of the names of a large draw, which count only while their lease lasts.
+  std::vector<uint64_t> drawn_;
+  ExcerptLease drawn_lease_ = 0;
 
   Collection table_;    // what is not cut yet; its data is null once all is
   uint64_t width_ = 0;  // positions that are cut at a time

@@ -80,10 +80,14 @@ struct PartLink {
   }
 };
 
+class Excerpt;
 class Parts;
 
 struct Part : PartLink, PartLabel {
   static constexpr uint64_t kAlive = UINT64_MAX;
+  // A patched page has a ref from here on until it has a record, so it is found, fetched and
+  // pinned like any other. No engine sees such a ref.
+  static constexpr RecordRef kFirstPatchRef = uint64_t{1} << 63;
 
   Part* prev = nullptr;  // in its value, where dead parts count too
   Part* next = nullptr;
@@ -92,6 +96,8 @@ struct Part : PartLink, PartLabel {
   RecordRef ref = 0;                 // 0: it has no record yet
   uint64_t lacks = 0;                // the number of a search that found nothing in it
   char* data = nullptr;              // null: it is on the device only
+  Excerpt* excerpt = nullptr;        // It is owned, and null unless a page has one (excerpt.h).
+  uint32_t heirs = 0;                // the patched pages that rest on this one
   uint32_t room = 0;                 // bytes of its memory in front of `data`
   bool moving = false;               // its record is being written anew
   bool fetching = false;
@@ -100,14 +106,21 @@ struct Part : PartLink, PartLabel {
   bool edited = false;      // it took the place of another page of a hash or set
   bool read_ahead = false;  // the parts that follow it were asked for
 
+  bool has_record() const { return ref != 0 && ref < kFirstPatchRef; }
   std::string_view bytes() const { return {data, size}; }
   char* memory() const { return data - room; }  // from slabs::allocate()
+};
+
+// One draw from a hash or set. The position chooses the page, and the chance chooses its entry.
+struct PageDraw {
+  uint32_t position, chance;
 };
 
 // Thrown in place of a read that would hold up the thread; see PartStore::defer_reads().
 struct PageIsCold {
   const Part* page;
-  std::vector<Part*> needed = {};  // all pages that are, if the thrower knows them
+  std::vector<Part*> needed = {};    // all pages that are, if the thrower knows them
+  std::vector<PageDraw> draws = {};  // or these from the page's table, whose pages are too many
 };
 
 // From slabs::allocate().

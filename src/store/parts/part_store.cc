@@ -16,7 +16,22 @@ namespace {
 const PartsHome& home_of(const Part& part) { return *part.owner->home(); }
 bool is_page(const Part& part) { return is_page(home_of(part).type, part); }
 
+// Returns the part whose record has to be read for this one.
+const Part& stored_part(const Part& part) {
+  const Part* base = base_of(part);
+  return base != nullptr ? *base : part;
+}
+
+uint64_t changed_bytes_of(const Part& part) {
+  return base_of(part) != nullptr ? part.excerpt->memory_of_changes() : part.size;
+}
+
+std::string patched_bytes(const Part& page, std::string_view of_base) {
+  return page.excerpt->rebuild(page, {*base_of(page), of_base});
+}
+
 RecordKey record_of(const Part& part) {
+  HF_ASSERT(part.has_record());
   const PartsHome& home = home_of(part);
   return {home.db, slot_of(home.key), home.key, part.ref, kPartImageHead + part.size};
 }
@@ -54,6 +69,11 @@ void PartStore::set_memory(uint64_t limit, uint64_t share, bool cools) {
   most_wanted_ = std::min(share / 8, 8 * kAheadBytes);
 }
 
+// A replica has no choice, so only a command is refused.
+void PartStore::expect_room_for_load(uint64_t bytes) const {
+  if ((defers_reads_ || loaded_) && !has_room(bytes)) throw ValueTooLarge();
+}
+
 uint64_t PartStore::staying() const {
   constexpr uint64_t kBytesOfLabel = 256;  // with the page's place in its value, and in by_ref_
   return count() * kBytesOfLabel + groups_bytes_;
@@ -76,14 +96,17 @@ void PartStore::set_key_of_records(Parts& parts, std::string_view key) {
 }
 
 void PartStore::set_record(Part& part, RecordRef ref) {
-  if (by_ref_.erase(part.ref) == 0) bytes_ += part.size;
+  const bool is_first = by_ref_.erase(part.ref) == 0;
+  if (is_first) bytes_ += part.size;
   const bool fresh = by_ref_.emplace(ref, &part).second;
   HF_ASSERT(fresh);
   part.ref = ref;
   part.moving = part.fetching = false;
   unlist(part);
+  if (base_of(part) != nullptr) settling_.push_back(ref);
   if (part.data == nullptr) {
-    if (is_page(part)) ++cold_count_;
+    uncount(part);
+    if (is_first && is_page(part)) ++cold_count_;
   } else if (uncount(part) && !is_page(part)) {
     forget_bytes(part);
   } else if (!is_page(part) || part.died != Part::kAlive) {
@@ -96,11 +119,41 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   }
 }
 
+void PartStore::add_changed(Part& page) {
+  changed_page_bytes_ += changed_bytes_of(page);
+  Part* base = base_of(page);
+  if (base == nullptr) return;
+  HF_ASSERT(base->has_record() && base_of(*base) == nullptr && page.data == nullptr);  // V6
+  ++base->heirs;
+  page.ref = next_patch_ref_++;
+  by_ref_.emplace(page.ref, &page);
+  bytes_ += page.size;
+  ++cold_count_;
+  leases_.watch(page);
+}
+
+bool PartStore::may_settle() const {
+  if (settling_.empty() || !device_.on_device) return false;
+  const Part* page = find(settling_.front());
+  return page == nullptr || base_of(*page) == nullptr || device_.on_device(page->ref);  // V6
+}
+
+void PartStore::settle_next() {
+  Part* page = find(settling_.front());
+  settling_.pop_front();
+  Part* base = page == nullptr ? nullptr : base_of(*page);
+  if (base == nullptr) return;
+  page->excerpt->settle();
+  leases_.trim(*page);
+  page->owner->leave_base(base);
+}
+
 bool PartStore::uncount(Part& part) {
   if (!std::exchange(part.unwritten, false)) return false;
   uint64_t& bytes = is_page(part) ? changed_page_bytes_ : unwritten_bytes_;
-  HF_ASSERT(bytes >= part.size);
-  bytes -= part.size;
+  const uint64_t counted = changed_bytes_of(part);
+  HF_ASSERT(bytes >= counted);
+  bytes -= counted;
   return true;
 }
 
@@ -140,6 +193,7 @@ void PartStore::forget(DbId db) {
     if (!is_its(*parts)) return false;
     for (Part* part = parts->first_; part != nullptr; part = part->next) {
       uncount(*part);
+      if (part->excerpt != nullptr) leases_.forget(*part);
       if (part->ref != 0) release(*part);
     }
     parts->home_->store = nullptr;
@@ -158,7 +212,7 @@ void PartStore::release(Part& part) {
   bytes_ -= part.size;
   unlist(part);
   if (part.data == nullptr && is_page(part)) --cold_count_;
-  release(home_of(part).db, part.ref, part.size);
+  if (part.has_record()) release(home_of(part).db, part.ref, part.size);
 }
 
 std::vector<PartStore::Released> PartStore::take_released(size_t most) {
@@ -174,7 +228,18 @@ std::vector<PartStore::Released> PartStore::take_released(size_t most) {
 
 bool PartStore::readable(const Part& part) const {
   if (mutant(Mutant::kCoolUnwrittenPart)) return part.ref != 0;
-  return part.ref != 0 && !part.moving && device_.on_device && device_.on_device(part.ref);
+  return part.ref != 0 && !part.moving && device_.on_device &&
+         device_.on_device(stored_part(part).ref);
+}
+
+std::set<std::pair<DbId, std::string>> PartStore::keys_of_changed_pages() const {
+  std::set<std::pair<DbId, std::string>> keys;
+  for (const Parts* pages : adopted_) {
+    const Part* page = pages->table == nullptr ? nullptr : pages->first_;
+    while (page != nullptr && (!page->unwritten || page->died != Part::kAlive)) page = page->next;
+    if (page != nullptr) keys.emplace(pages->home_->db, pages->home_->value_key);
+  }
+  return keys;
 }
 
 void PartStore::unlist(Part& part) {
@@ -217,7 +282,7 @@ void PartStore::unpin(RecordRef ref) {
 // What a consumer has taken from a queue leaves memory at once, not with the next checkpoint.
 void PartStore::died(Part& part) {
   if (part.ref == 0) return;
-  dead_bytes_ += part.size;
+  if (part.has_record()) dead_bytes_ += part.size;
   if (part.data == nullptr || part.moving) return;
   if (readable(part)) {
     forget_bytes(part);
@@ -236,9 +301,10 @@ void PartStore::take_bytes(Part& part, std::string_view bytes) {
 
 bool PartStore::warm(Part& part, std::string_view image) {
   if (part.data != nullptr) return true;
-  const std::string_view bytes = bytes_in(image, home_of(part).type, part);
-  if (!bytes.empty()) take_bytes(part, bytes);
-  return !bytes.empty();
+  const std::string_view bytes = bytes_in(image, home_of(part).type, stored_part(part));
+  if (bytes.empty()) return false;
+  take_bytes(part, base_of(part) == nullptr ? bytes : std::string_view(patched_bytes(part, bytes)));
+  return true;
 }
 
 void PartStore::load(Part& part) {
@@ -249,11 +315,10 @@ void PartStore::load(Part& part) {
   take_bytes(part, read(part));
 }
 
-// A replica has no choice, so only a command is refused.
 void PartStore::load(std::span<Part* const> pages) {
   uint64_t bytes = 0;
   for (const Part* page : pages) bytes += page->data == nullptr ? page->size : 0;
-  if ((defers_reads_ || loaded_) && !has_room(bytes)) throw ValueTooLarge();
+  expect_room_for_load(bytes);
   for (Part* page : pages) {
     if (page->data != nullptr) continue;
     if (defers_reads_ && readable(*page)) {
@@ -264,16 +329,28 @@ void PartStore::load(std::span<Part* const> pages) {
 }
 
 std::string PartStore::read(const Part& part) const {
-  if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
+  const Part& stored = stored_part(part);
+  if (!device_.on_device(stored.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
   const bool defers = defers_reads_ && !mutant(Mutant::kSearchOnTheSpot);
   if (defers && is_page(part) && part.died == Part::kAlive) throw PageIsCold{&part};
-  Result<std::string> bytes = bytes_read(device_.read(record_of(part)), home_of(part).type, part);
+  Result<std::string> bytes =
+      bytes_read(device_.read(record_of(stored)), home_of(part).type, stored);
+  if (bytes.ok() && &stored != &part) return patched_bytes(part, bytes.value());
   if (bytes.ok()) return std::move(bytes.value());
   device_.damaged(home_of(part).value_key, bytes.status());
   throw ValueUnreadable(bytes.status().message());
 }
 
+// The page and its excerpt may be gone when the base arrives, so the callback has copies.
 void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)> done) const {
+  if (const Part* base = base_of(part)) {
+    return fetch(*base, [patch = *part.excerpt, label = static_cast<const PartLabel&>(part),
+                         of_base = static_cast<const PartLabel&>(*base),
+                         done = std::move(done)](Result<std::string> bytes) {
+      if (bytes.ok()) bytes = patch.rebuild(label, {of_base, bytes.value()});
+      done(std::move(bytes));
+    });
+  }
   device_.fetch(record_of(part),
                 [type = home_of(part).type, label = static_cast<const PartLabel&>(part),
                  done = std::move(done)](Result<std::string> image) {
@@ -284,7 +361,7 @@ void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)>
 Part* PartStore::find_cold_page(RecordRef ref) const {
   Part* part = find(ref);
   const bool is_cold = part != nullptr && part->data == nullptr && part->died == Part::kAlive;
-  return is_cold && is_page(*part) && device_.on_device(ref) ? part : nullptr;
+  return is_cold && is_page(*part) && device_.on_device(stored_part(*part).ref) ? part : nullptr;
 }
 
 // A page that is gone or moved by the time it is read is not found. An error is not believed before
@@ -294,7 +371,7 @@ void PartStore::fetch_page(Part& page, std::function<void()> done) {
   const auto [fetch, is_first] = fetches_.try_emplace(page.ref);
   if (done) fetch->second.push_back(std::move(done));
   if (!is_first) return;
-  device_.fetch(record_of(page),
+  device_.fetch(record_of(stored_part(page)),
                 lifetime_.guard([this, ref = page.ref](const Result<std::string>& image) {
                   const auto ended = fetches_.extract(ref);
                   Part* found = find(ref);
@@ -400,10 +477,14 @@ uint64_t PartStore::cool(uint64_t bytes, bool unread) {
 }
 
 bool PartStore::has_garbage() const {
-  return !to_sweep_.empty() || (!spent_.alone() && readable(*oldest(spent_)));
+  return !to_sweep_.empty() || spot_bytes_ > 0 || leases_.has_ended() || may_settle() ||
+         (!spent_.alone() && readable(*oldest(spent_)));
 }
 
 bool PartStore::collect(uint64_t limit) {
+  spot_bytes_ = 0;
+  leases_.trim();
+  for (; limit > 0 && may_settle(); --limit) settle_next();
   for (; limit > 0 && !spent_.alone() && readable(*oldest(spent_)); --limit) {
     forget_bytes(*oldest(spent_));
   }

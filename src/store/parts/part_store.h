@@ -7,7 +7,11 @@
 //   V3  a start releases the parts that no head names. A part that is missing is damage.
 //   V4  the bytes of a page leave memory only when a finished checkpoint has its record. Those of
 //       a change log go as soon as they have a record, because their value is in memory too.
-//   V5  every page that an effect needs is in memory before the effect begins.
+//       A patched page counts as having the record of its base.
+//   V5  every page that an effect needs is in memory before the effect begins, or has all the
+//       effect's names in its excerpt.
+//   V6  a base keeps its record until each page that rests on it is gone, or has a record of its
+//       own in a finished checkpoint.
 //
 // Threads: the keyspace's.
 #pragma once
@@ -32,6 +36,7 @@
 #include "base/status.h"
 #include "engine/engine.h"
 #include "options/collection_limits.h"
+#include "store/parts/excerpt.h"
 #include "store/parts/parts.h"
 
 namespace holdfast {
@@ -144,8 +149,10 @@ class PartStore {
   uint64_t bytes() const { return bytes_; }
   // Of the parts of change logs that have no record yet.
   uint64_t unwritten_bytes() const { return unwritten_bytes_; }
-  // Likewise of the pages of hashes and sets.
+  // Likewise of the pages of hashes and sets. A patched one counts with its changes.
   uint64_t changed_page_bytes() const { return changed_page_bytes_; }
+  // The keys that such pages had at their last checkpoint. It takes a step for each page.
+  std::set<std::pair<DbId, std::string>> keys_of_changed_pages() const;
   uint64_t cold_count() const { return cold_count_; }  // of pages
   // Gives the bytes to a part that is on the device only; false if the image is not its own.
   bool warm(Part& part, std::string_view image);
@@ -180,7 +187,8 @@ class PartStore {
   uint64_t cool(uint64_t bytes, bool unread = false);
   // Forgets the pages that cool() spares because they may be as much in use as any other value.
   uint64_t cool_recent(uint64_t bytes, uint64_t kept_bytes = 0);
-  // Frees up to `limit` parts that nothing needs; true while there are more.
+  // Frees up to `limit` parts that nothing needs; true while there are more. It trims excerpts
+  // too, so it must not be called within an entry.
   bool collect(uint64_t limit);
   bool has_garbage() const;
 
@@ -192,6 +200,10 @@ class PartStore {
 
   void leave(Parts& parts) { adopted_.erase(&parts); }
   void sweep_soon(std::shared_ptr<Parts> parts) { to_sweep_.push_back(std::move(parts)); }
+  void expect_room_for_load(uint64_t bytes) const;
+  void add_changed(Part& page);
+  bool may_settle() const;
+  void settle_next();
   void died(Part& part);
   bool uncount(Part& part);
   void release(Part& part);
@@ -215,7 +227,11 @@ class PartStore {
   bool cools_ = false, is_stuck_ = false;
   uint64_t most_wanted_ = 0;        // bytes of wanted pages that stay, however short memory is
   std::optional<uint64_t> loaded_;  // bytes, under a LoadLimit
+  uint64_t spot_bytes_ = 0;         // of the pages that were read for names, since collect()
   uint64_t last_number_ = 0;
+  RecordRef next_patch_ref_ = Part::kFirstPatchRef;
+  std::deque<RecordRef> settling_;  // the records of patched pages, the oldest first
+  ExcerptLeases leases_;
   std::set<Parts*> adopted_;
   std::map<RecordRef, Part*> by_ref_;
   std::map<RecordRef, StoredHead> heads_;
@@ -228,7 +244,7 @@ class PartStore {
   std::deque<std::shared_ptr<Parts>> to_sweep_;
 
   // Parts that have both a record and their bytes are in one of these lists, the oldest first.
-  // Only a page that is pinned, or has a field that expires, may be in none.
+  // Only a page that is pinned may be in none.
   PartLink written_;  // pages, which are the first to go when memory is short
   PartLink wanted_;   // pages of large queues that were read, or are about to be
   PartLink recent_;   // the same of other values, and the pages at the ends of short queues

@@ -46,7 +46,8 @@ Part* Parts::insert(Part* part, Part* before) {
 
 void Parts::insert_unwritten(Part* page, Part* before) {
   insert(page, before)->unwritten = store() != nullptr;
-  if (page->unwritten) store()->changed_page_bytes_ += page->size;
+  if (page->unwritten) store()->add_changed(*page);
+  HF_ASSERT(page->data != nullptr || page->ref != 0);  // V4
 }
 
 Part* Parts::replace(Part* part) {
@@ -79,19 +80,32 @@ void Parts::drop(Part* part) {
   --count_;
   bytes_ -= part->size;
   part->died = changed_ = version_;
-  if (!seen(*part)) return discard(part);
-  dead_.push_back(part);
+  if (part->heirs == 0 && !seen(*part)) return discard(part);
+  if (part->heirs == 0) dead_.push_back(part);
   if (store() != nullptr) store()->died(*part);
 }
 
+void Parts::leave_base(Part* base) {
+  HF_ASSERT(base->heirs > 0 && base->died != Part::kAlive);  // V6
+  if (--base->heirs > 0) return;
+  if (!seen(*base)) return discard(base);
+  dead_.push_back(base);
+}
+
+// Heirs lie in front of their base, so parts can be discarded from the first on.
 void Parts::discard(Part* part) {
+  HF_ASSERT(part->heirs == 0);  // V6
   if (to_compact_ == part) to_compact_ = part->next;
   (part->prev == nullptr ? first_ : part->prev->next) = part->next;
   (part->next == nullptr ? last_ : part->next->prev) = part->prev;
   if (part->unwritten) store()->uncount(*part);
   if (part->ref != 0 && store() != nullptr) store()->release(*part);
   if (part->data != nullptr) slabs::free(part->memory());
+  Part* base = base_of(*part);
+  if (part->excerpt != nullptr && store() != nullptr) leases().forget(*part);
+  delete part->excerpt;
   delete part;
+  if (base != nullptr) leave_base(base);
 }
 
 bool Parts::sweep(uint64_t* budget) {
@@ -101,8 +115,9 @@ bool Parts::sweep(uint64_t* budget) {
       ++swept_;
       continue;
     }
-    discard(std::exchange(dead_[swept_], dead_.back()));
+    Part* part = std::exchange(dead_[swept_], dead_.back());
     dead_.pop_back();
+    discard(part);
   }
   return true;
 }
@@ -154,6 +169,31 @@ void Parts::keep(Part& part, std::string_view bytes) const {
 
 void Parts::expect_room(uint64_t bytes) const {
   if (store() != nullptr && !store()->has_room(bytes)) throw ValueTooLarge();
+}
+
+void Parts::expect_room_for_load(uint64_t bytes) const {
+  store_with(store()).expect_room_for_load(bytes);
+}
+
+// A start does not know the limit yet, and so has a bound of its own.
+bool Parts::takes_turns(uint64_t page_bytes, uint64_t excerpt_bytes) const {
+  constexpr uint64_t kShareOfLimit = 8, kWithoutLimit = 2 << 20;
+  if (store() == nullptr) return false;
+  const uint64_t most = store()->limit() == 0 ? kWithoutLimit : store()->limit() / kShareOfLimit;
+  return page_bytes > std::max(most, excerpt_bytes);
+}
+
+bool Parts::loads_in_turns(uint64_t page_bytes, uint64_t excerpt_bytes) const {
+  PartStore& all = store_with(store());
+  if (all.defers_reads()) return takes_turns(page_bytes, excerpt_bytes);
+  if (page_bytes > excerpt_bytes && takes_turns(all.spot_bytes_ + page_bytes, 0)) return true;
+  all.spot_bytes_ += page_bytes;
+  return false;
+}
+
+ExcerptLeases& Parts::leases() const {
+  HF_ASSERT(store() != nullptr);
+  return store()->leases_;
 }
 
 Hold::Hold(Parts& parts)

@@ -18,6 +18,8 @@
 
 namespace holdfast {
 
+class ExcerptLeases;
+class PagedTable;
 class PartStore;
 
 // Where the records of a value's parts are.
@@ -43,6 +45,8 @@ class Parts : public std::enable_shared_from_this<Parts> {
   // Null until a part is to be written.
   const PartsHome* home() const { return home_.get(); }
   PartsHome* home() { return home_.get(); }
+  // Null until then too, and once the records are gone.
+  PartStore* store() const { return home_ == nullptr ? nullptr : home_->store; }
   // The size of a full page, and that of a short one at an end of a queue. Both are 0 unless pages
   // leave memory: then no push or pop should cost a full one.
   size_t full_page_bytes() const;
@@ -96,6 +100,18 @@ class Parts : public std::enable_shared_from_this<Parts> {
   void keep(Part& part, std::string_view bytes) const;
   // Throws ValueTooLarge if so many of its bytes cannot be in memory at once.
   void expect_room(uint64_t bytes) const;
+  // Does the same for bytes that are about to be read, but only if a command can be refused.
+  void expect_room_for_load(uint64_t bytes) const;
+
+  // --- excerpts (excerpt.h) ---
+  // Whether so many bytes of pages are better read in turns, for excerpts of that size.
+  bool takes_turns(uint64_t page_bytes, uint64_t excerpt_bytes) const;
+  // Does the same for pages that are needed now. What is read on the spot adds up within a turn.
+  bool loads_in_turns(uint64_t page_bytes, uint64_t excerpt_bytes) const;
+  // REQUIRES: store() is not null.
+  ExcerptLeases& leases() const;
+
+  PagedTable* table = nullptr;  // whose pages these are, while it lives
 
   // What a ListSearch has looked for. Pages that lack it have its number.
   struct Sought {
@@ -112,11 +128,11 @@ class Parts : public std::enable_shared_from_this<Parts> {
   friend class Hold;
   friend class PartStore;
 
-  PartStore* store() const { return home_ == nullptr ? nullptr : home_->store; }
   void load_cold(Part& part) const;
   Part* replace(Part* part);
   bool seen(const Part& part) const;
   void discard(Part* part);
+  void leave_base(Part* base);
   // Frees dead parts that no hold sees; false if the budget did not last.
   bool sweep(uint64_t* budget);
 
@@ -127,8 +143,8 @@ class Parts : public std::enable_shared_from_this<Parts> {
   uint64_t version_ = 1;
   uint64_t changed_ = 0;  // the version of the newest change
   uint64_t newest_held_ = 0;
-  std::vector<uint64_t> held_;  // versions
-  std::vector<Part*> dead_;
+  std::vector<uint64_t> held_;               // versions
+  std::vector<Part*> dead_;                  // but for those with heirs
   uint64_t entered_at_ = 0, consumers_ = 0;  // see PartStore::window_of()
   size_t swept_ = 0;                         // so many of dead_ are known to be seen
   std::unique_ptr<PartsHome> home_;

@@ -39,6 +39,13 @@ bool TablePage::valid(ObjectType type, const PartLabel& label, std::string_view 
   return page.due_ms(0, label.count) == label.due_ms;
 }
 
+size_t TablePage::bytes_of(const PageEntry& entry) {
+  std::string head;
+  put_varint(head, uint64_t{entry.field().size()} << 1);
+  return kSlotBytes + head.size() + (entry.expire_at_ms() != 0 ? sizeof(int64_t) : 0) +
+         entry.field().size() + entry.value().size();
+}
+
 PageEntry TablePage::entry(uint32_t index) const {
   Reader in(bytes_between(index, index + 1));
   return take_page_entry(in);

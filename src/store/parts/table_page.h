@@ -51,11 +51,15 @@ class TablePage {
   uint32_t lower_bound(uint32_t position) const;
   std::optional<uint32_t> find(uint32_t position, std::string_view name) const;
   uint32_t count_due(int64_t now_ms) const;
+  std::string bytes() const { return std::string(slots_).append(entries_); }
+  // What the entry takes in a page.
+  static size_t bytes_of(const PageEntry& entry);
 
   // These take the entries from `first` up to `end`, which is left out.
   size_t bytes_of(uint32_t first, uint32_t end) const {
     return (end - first) * kSlotBytes + offset(end) - offset(first);
   }
+  int64_t due_ms(uint32_t first, uint32_t end) const;
   // The caller owns the new part, and gives it its positions.
   Part* make_part(uint32_t first, uint32_t end) const;
 
@@ -71,7 +75,6 @@ class TablePage {
     return entries_.substr(offset(first), offset(end) - offset(first));
   }
   void copy_slots(uint32_t first, uint32_t end, size_t new_offset, char* out) const;
-  int64_t due_ms(uint32_t first, uint32_t end) const;
 
   std::string_view slots_, entries_;
   bool expires_ = false;  // Some entry may.

@@ -98,6 +98,131 @@ struct Store : SimStore {
   }
 };
 
+// A hash or set in cold pages, under a limit at which a few dozen names take turns.
+struct PatchedStore : Store {
+  static constexpr uint64_t kNames = 3000;
+
+  PatchedStore(SimDisk& on, ObjectType its_type) : Store(on), type(its_type) {
+    CollectionLimits limits = small_limits();
+    limits.large_bytes = 16 << 10;
+    limits.part_bytes = 4096;
+    replica.keyspace.set_limits(limits);
+    for (int i = 0; i < 30; ++i) edit(adding(), 100);
+    cut_large();
+    checkpoint();
+    parts().set_memory(64 << 10, 1 << 30);
+    cool();
+  }
+  ~PatchedStore() { destroy_collection(type, twin); }
+
+  EffectType adding() const {
+    return type == ObjectType::kHash ? EffectType::kHashSet : EffectType::kSetAdd;
+  }
+  EffectType any_effect() {
+    using enum EffectType;
+    const auto all = type == ObjectType::kHash
+                         ? std::vector{kHashSet, kHashUpdate, kHashExpire, kHashDelete}
+                         : std::vector{kSetAdd, kSetAdd, kSetRemove};
+    return all[random.below(all.size())];
+  }
+  std::string any_name() { return std::to_string(random.below(names)) + std::string(30, 'n'); }
+  std::string operands_of(EffectType effect, uint64_t count) {
+    std::string operands;
+    for (; count > 0; --count) {
+      if (effect == EffectType::kHashExpire) put_varint(operands, random.below(50) * 10'000);
+      put_bytes(operands, any_name());
+      if (effect != EffectType::kHashSet && effect != EffectType::kHashUpdate) continue;
+      put_bytes(operands, noise(random.below(random.one_in(100) ? 1500 : 30)));
+    }
+    return operands;
+  }
+  void edit(EffectType effect, uint64_t count) {
+    const std::string operands = operands_of(effect, count);
+    replica.command(Effect::edit(effect, 0, replica.keyspace.key(key), operands));
+    Reader in(operands);
+    collection_type(type).apply(effect, in, replica.keyspace.limits(), &twin);
+  }
+  void edit_and_undo() {
+    replica.shard.begin_command(1000);
+    replica.shard.begin_undoable();
+    for (int i = 0; i < 3; ++i) {
+      const EffectType effect = any_effect();
+      const std::string operands = operands_of(effect, 1 + random.below(40));
+      replica.shard.emit(Effect::edit(effect, 0, replica.keyspace.key(key), operands));
+    }
+    const uint64_t before = reads().waited;
+    replica.shard.undo_effects();
+    REQUIRE(reads().waited == before);
+    replica.shard.end_command();
+  }
+  Object& value() { return *replica.keyspace.find(0, replica.keyspace.key(key)); }
+  PagedTable& table() { return *paged_table(&value()); }
+  std::string wanted() const { return contents_detail::collection_text(type, twin); }
+  std::string text_in(Keyspace& keyspace) const {
+    return contents_detail::collection_text(
+        type, keyspace.find_value(0, keyspace.key(key))->collection());
+  }
+  uint64_t count_pages(bool (*counts)(const Part&)) {
+    const Hold hold(table().pages());
+    uint64_t count = 0;
+    for (const Part* page = hold.first(); page != nullptr; page = hold.next(*page)) {
+      count += counts(*page) ? 1 : 0;
+    }
+    return count;
+  }
+  uint64_t patched() {
+    return count_pages([](const Part& page) { return base_of(page) != nullptr; });
+  }
+  // Checks that nothing is left of patches, in memory or on the device.
+  void check_settled() {
+    edit(adding(), 1);
+    for (int i = 0; i < 3; ++i) {
+      checkpoint();
+      while (replica.keyspace.garbage().collect(1000)) continue;
+    }
+    CHECK(count_pages([](const Part& page) { return page.excerpt != nullptr; }) == 0);
+    CHECK(parts().changed_page_bytes() == 0);
+    CHECK(parts().count() == table().pages().count());
+    CHECK(records().size() == parts().count() + 1);
+    cool();
+    cool();
+    CHECK(parts().cold_count() ==
+          count_pages([](const Part& page) { return page.data == nullptr; }));
+  }
+
+  const ObjectType type;
+  uint64_t names = kNames;
+  std::string key = "large";
+  Collection twin = collection_type(type).create();
+};
+
+// Reads a hold to its end, and returns the collection as text.
+std::string text_of(PatchedStore& store, PartReader& reader) {
+  Collection copy = collection_type(store.type).create();
+  const auto apply = [&](EffectType effect, const std::string& operands) {
+    Reader in(operands);
+    collection_type(store.type).apply(effect, in, store.replica.keyspace.limits(), &copy);
+  };
+  while (!reader.at_end()) {
+    REQUIRE(store.reactor.run_until([&reader] { return reader.ready(); }, 1000));
+    const auto [label, bytes] = reader.take();
+    REQUIRE(is_sound(store.type, label, bytes));
+    for (uint32_t i = 0; i < label.count; ++i) {
+      const PageEntry entry = TablePage(label, bytes).entry(i);
+      std::string operands, expiry;
+      put_bytes(operands, entry.field());
+      put_varint(expiry, static_cast<uint64_t>(entry.expire_at_ms()));
+      expiry += operands;
+      if (store.type == ObjectType::kHash) put_bytes(operands, entry.value());
+      apply(store.adding(), operands);
+      if (entry.expire_at_ms() != 0) apply(EffectType::kHashExpire, expiry);
+    }
+  }
+  std::string text = contents_detail::collection_text(store.type, copy);
+  destroy_collection(store.type, copy);
+  return text;
+}
+
 // Takes all steps of a dump, calls `between` after each, and gives the value as a record has it.
 RestoredValue dumped(Store& store, RdbLargeDump& dump, const std::function<void()>& between) {
   std::string payload;
@@ -470,6 +595,7 @@ TEST_CASE("parts: members that cut tables at different times stay the same" *
     for (int round = 0; round < 60; ++round) {
       DiskGroup::Node& node = *group.nodes[static_cast<NodeId>(1 + round % 3)];
       node.replica->keys = 8;
+      node.replica->patches_pages = seed % 2 == 0;
       group.step(30);
       group.checkpoint(node);
       node.replica->cut_and_cool();
@@ -509,6 +635,134 @@ TEST_CASE("parts: a new member gets a hash in pages, and a replica reads them ah
   CHECK(late.shard().cold_values().stats().waited == before.waited);
   CHECK(late.shard().cold_values().stats().fetched - before.fetched == 200);
   group.check_same();
+}
+
+TEST_CASE("parts: patched pages meet checkpoints, undo, holds, readers, renames and crashes" *
+          doctest::test_suite("slow")) {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    SimDisk disk(seed);
+    PatchedStore store(disk, seed % 2 == 0 ? ObjectType::kHash : ObjectType::kSet);
+    SeededRandom random(seed);
+    std::optional<PartReader> held;
+    std::optional<ExcerptReader> excerpts;
+    std::string when_held;
+    uint64_t patched = 0;
+    for (int step = 0; step < 400; ++step) {
+      CAPTURE(step);
+      const uint64_t what = random.below(40);
+      if (what < 18) {
+        store.edit(store.any_effect(), 1 + random.below(50));
+      } else if (what < 22) {
+        store.edit_and_undo();
+      } else if (what < 25) {
+        store.replica.shard.checkpoint().start();
+      } else if (what < 31) {
+        store.cool();
+      } else if (what < 35) {
+        std::vector<std::string> names(40);
+        for (std::string& name : names) name = store.any_name();
+        excerpts.emplace([] {});
+        excerpts->add(store.table(), std::vector<std::string_view>(names.begin(), names.end()));
+        excerpts->start();
+      } else if (what < 37) {
+        if (held) REQUIRE((text_of(store, *held) == when_held));
+        held.emplace(Hold(store.table().pages()), nullptr);
+        held->ready();
+        when_held = store.wanted();
+      } else if (what < 38) {
+        const std::string old = std::exchange(store.key, "key" + std::to_string(step));
+        store.replica.rename(old, store.key);
+      } else if (what < 39) {
+        store.turn();
+        const std::unique_ptr<SimDisk> crashed = disk.fork(random.next());
+        crashed->crash();
+        Store started(*crashed);
+        REQUIRE((store.text_in(started.replica.keyspace) == store.wanted()));
+      } else {
+        REQUIRE((store.text_in(store.replica.keyspace) == store.wanted()));
+        patched += store.patched();
+      }
+      REQUIRE(store.table().size() == collection_type(store.type).size(store.twin));
+      if (store.type == ObjectType::kHash) {
+        REQUIRE(store.table().next_expiry_ms() == hash_next_expiry_ms(store.twin));
+      }
+      if (random.one_in(2)) store.replica.keyspace.garbage().collect(1000);
+      store.replica.shard.submit();
+      // A few events at a time, so that changes come between the steps of a checkpoint.
+      store.reactor.run_until([left = random.below(8)]() mutable { return left-- == 0; }, 5);
+    }
+    CHECK(patched > 0);
+    held.reset();
+    excerpts.reset();
+    store.check_settled();
+    CHECK((store.text_in(store.replica.keyspace) == store.wanted()));
+  }
+}
+
+TEST_CASE("parts: pages that only ever get patched are divided as they grow" *
+          doctest::test_suite("slow")) {
+  SimDisk disk(1);
+  PatchedStore store(disk, ObjectType::kSet);
+  store.names = 1'000'000;
+  for (int i = 1; i <= 200; ++i) {
+    store.edit(store.adding(), 50);
+    REQUIRE(store.count_pages([](const Part& page) { return page.ref == 0; }) == 0);
+    if (i % 20 == 0) store.checkpoint();
+    store.cool();
+    store.replica.keyspace.garbage().collect(1000);
+  }
+  CHECK(store.count_pages([](const Part& page) { return page.size > 4096 * 2 / 7; }) == 0);
+  store.check_settled();
+  CHECK((store.text_in(store.replica.keyspace) == store.wanted()));
+}
+
+TEST_CASE("parts: patched pages go with their key or database, also during a checkpoint") {
+  for (const bool flushes : {false, true}) {
+    for (const int events : {0, 4, 8}) {
+      SimDisk disk(1);
+      PatchedStore store(disk, ObjectType::kSet);
+      store.edit(EffectType::kSetRemove, 50);
+      REQUIRE(store.patched() > 0);
+      store.turn();
+      if (events > 0) store.replica.shard.checkpoint().start();
+      store.reactor.run_until([left = events]() mutable { return left-- == 0; }, 5);
+      flushes ? store.replica.flush(0) : store.erase("large");
+      for (int i = 0; i < 4; ++i) {
+        store.checkpoint();
+        while (store.replica.keyspace.garbage().collect(1000)) continue;
+      }
+      CHECK(store.records().empty());
+      CHECK(store.parts().count() + store.parts().cold_count() == 0);
+      CHECK(store.parts().changed_page_bytes() == 0);
+    }
+  }
+}
+
+TEST_CASE("parts: a base that cannot be read stops no checkpoint, and the next one tries again") {
+  SimDisk disk(1);
+  PatchedStore store(disk, ObjectType::kHash);
+  store.edit(store.adding(), 50);
+  const Part* base = nullptr;
+  {
+    const Hold hold(store.table().pages());
+    for (const Part* page = hold.first(); base == nullptr; page = hold.next(*page)) {
+      base = base_of(*page);
+    }
+  }
+  disk.fail_reads("store/data", disk::offset_of(base->ref), 1);
+  for (int i = 0; i < 2; ++i) {
+    store.checkpoint();
+    store.replica.keyspace.garbage().collect(1000);
+    CHECK(store.patched() > 0);
+  }
+  CHECK(store.reads().unreadable > 0);
+  CHECK_THROWS_AS(store.text_in(store.replica.keyspace), ValueUnreadable);
+  disk.restore_reads("store/data");
+  store.checkpoint();
+  store.engine.close();
+  Store started(disk);
+  CHECK((store.text_in(started.replica.keyspace) == store.wanted()));
 }
 
 TEST_CASE("parts: an export gets a large string in steps, whether it compresses or not" *

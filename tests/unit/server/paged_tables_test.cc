@@ -2,6 +2,7 @@
 // waits for that.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <set>
 
 #include "store/parts/in_parts.h"
@@ -46,6 +47,51 @@ struct PagedServer : DiskServer {
   }
   void cool() {
     save();
+    while (keyspace().parts().cool(UINT64_MAX) + keyspace().parts().cool_recent(UINT64_MAX) > 0) {
+    }
+  }
+  const ColdStats& reads() { return shard().cold_values().stats(); }
+};
+
+// Its hash "h" and set "s" of long names exceed memory.limit several times, unless it is `plain`.
+struct CrowdedServer : DiskServer {
+  static constexpr int kCount = 8000;
+  static constexpr uint64_t kLimit = 256 << 10;
+
+  static std::string name(int number) { return std::to_string(number) + std::string(100, 'n'); }
+  static Words with_names(Words words, int first, int count, const char* value = nullptr) {
+    for (int i = first; i < first + count; ++i) {
+      words.push_back(name(i));
+      if (value != nullptr) words.emplace_back(value);
+    }
+    return words;
+  }
+  static Options short_pages() {
+    Options options;
+    options.collections = {.large_bytes = 16 << 10, .part_bytes = 8192};
+    return options;
+  }
+  explicit CrowdedServer(bool plain = false) : DiskServer(short_pages()) {
+    for (int i = 0; i < kCount; i += 2000) {
+      run(with_names({"HSET", "h"}, i, 2000, "1"));
+      run(with_names({"SADD", "s"}, i, 2000));
+      save();
+    }
+    run(with_names({"SADD", "few"}, kCount - 200, 400));
+    if (plain) return;
+    REQUIRE(shard().engine().set_format(StoreFormat::kOf03).ok());
+    REQUIRE(run({"CONFIG", "SET", "maxmemory", "100gb"}) == "+OK\r\n");
+    advance_ms(20);
+    save();
+    shard().cold_values().cool(UINT64_MAX, 1'000'000, [this](DbId db, Object& object) {
+      return object.key() == "few" || shard().checkpoint().reshapes(db, object);
+    });
+    save();
+    REQUIRE(run({"CONFIG", "SET", "maxmemory", std::to_string(kLimit)}) == "+OK\r\n");
+    advance_ms(20);
+    cool();
+  }
+  void cool() {
     while (keyspace().parts().cool(UINT64_MAX) + keyspace().parts().cool_recent(UINT64_MAX) > 0) {
     }
   }
@@ -153,6 +199,81 @@ TEST_CASE("paged tables: draws and scans have their pages read together") {
     }
     CHECK(f.run({"SCARD", "s"}) == ":" + std::to_string(kNames - 21) + "\r\n");
   }
+}
+
+TEST_CASE("paged tables: a command on many names takes their pages in turns" *
+          doctest::test_suite("slow")) {
+  const auto names = &CrowdedServer::with_names;
+  const Words cases[] = {
+      names({"SADD", "s"}, 7800, 400, nullptr),
+      names({"SREM", "s"}, 0, 400, nullptr),
+      names({"SMISMEMBER", "s"}, 200, 400, nullptr),
+      names({"SREM", "s"}, 7900, 200, nullptr),
+      {"SINTER", "s", "few"},
+      {"SDIFF", "few", "s"},
+      {"ZINTERCARD", "2", "few", "s"},
+      names({"HSET", "h"}, 7800, 400, "2"),
+      names({"HEXPIREAT", "h", "4000000000", "FIELDS", "400"}, 7600, 400, nullptr),
+      names({"HDEL", "h"}, 7400, 400, nullptr),
+      names({"HMGET", "h"}, 7700, 400, nullptr),
+      names({"HEXPIRETIME", "h", "FIELDS", "400"}, 7700, 400, nullptr),
+      names({"HGETDEL", "h", "FIELDS", "400"}, 0, 400, nullptr),
+  };
+  for (const Way way : {Way::kBare, Way::kMulti, Way::kScript}) {
+    CrowdedServer paged, plain(true);
+    for (const Words& words : cases) {
+      CAPTURE(way);
+      CAPTURE(words[0]);
+      const std::string reply = run(paged, way, words);
+      REQUIRE(reply.find("-OOM") == std::string::npos);
+      CHECK((lines_of(reply) == lines_of(run(plain, way, words))));
+      REQUIRE(paged.reads().waited == 0);
+      if (words[0] == "HDEL") paged.save();
+    }
+    CHECK(paged.run({"DEBUG", "DIGEST"}) == plain.run({"DEBUG", "DIGEST"}));
+  }
+}
+
+TEST_CASE("paged tables: so does a transaction of many short commands") {
+  CrowdedServer f;
+  f.run({"MULTI"});
+  for (int i = 0; i < 400; ++i) f.run({"SREM", "s", CrowdedServer::name(i)});
+  CHECK(lines_of(f.run({"EXEC"})).count(":1") == 400);
+  CHECK(f.reads().waited == 0);
+  CHECK(f.keyspace().parts().changed_page_bytes() < CrowdedServer::kLimit);
+}
+
+TEST_CASE("paged tables: a large draw takes excerpts, and is even" * doctest::test_suite("slow")) {
+  for (const Way way : {Way::kBare, Way::kMulti, Way::kScript}) {
+    CrowdedServer f;
+    for (const Words& words : {Words{"SPOP", "s", "400"},
+                               {"SRANDMEMBER", "s", "400"},
+                               {"SRANDMEMBER", "s", "-400"},
+                               {"HRANDFIELD", "h", "400"}}) {
+      CAPTURE(way);
+      CAPTURE(words[0]);
+      std::multiset<std::string> drawn = lines_of(run(f, way, words));
+      std::erase_if(drawn, [](const std::string& line) { return !line.ends_with("nnn"); });
+      REQUIRE(drawn.size() == 400);
+      const size_t distinct = std::set(drawn.begin(), drawn.end()).size();
+      CHECK((words[2] == "400" ? distinct == 400 : distinct > 370));
+      const auto is_low = [](const std::string& name) { return std::stoi(name) < 4000; };
+      CHECK(std::abs(std::ranges::count_if(drawn, is_low) - 200) < 45);
+      REQUIRE(f.reads().waited == 0);
+    }
+    CHECK(f.run({"SCARD", "s"}) == ":7600\r\n");
+  }
+}
+
+TEST_CASE("paged tables: a due field in an excerpt is deleted before a command meets it") {
+  CrowdedServer f;
+  f.run({"DEBUG", "SET-ACTIVE-EXPIRE", "0"});
+  f.run(CrowdedServer::with_names({"HPEXPIRE", "h", "5000", "FIELDS", "400"}, 0, 400));
+  f.save();
+  f.advance_ms(6000);
+  f.cool();
+  CHECK(f.run(CrowdedServer::with_names({"HSET", "h"}, 200, 400, "2")) == ":200\r\n");
+  CHECK(f.run(CrowdedServer::with_names({"HDEL", "h"}, 0, 400)) == ":200\r\n");
 }
 
 TEST_CASE("paged tables: workers that pop at the same time each wait for one page") {

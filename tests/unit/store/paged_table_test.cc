@@ -174,6 +174,68 @@ TEST_CASE("paged table: each name is drawn equally often, however full its page 
   for (const auto& [name, times] : drawn) CHECK(std::abs(times - kEach) < kEach / 3);
 }
 
+// Few positions make many ties, which real names almost never have.
+TEST_CASE("excerpt: it implies the label and the bytes of a page through any changes") {
+  using Entries = std::map<std::string, std::pair<std::string, int64_t>>;
+  const auto name_of = [](const std::string& text) {
+    return PageName{static_cast<uint32_t>(std::stoul(text) % 12), text};
+  };
+  const auto entries_of = [](const TablePage& page) {
+    Entries all;
+    for (uint32_t i = 0; i < page.count(); ++i) {
+      const PageEntry entry = page.entry(i);
+      all[std::string(entry.field())] = {std::string(entry.value()), entry.expire_at_ms()};
+    }
+    return all;
+  };
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    CAPTURE(seed);
+    SeededRandom random(seed);
+    PageMaker made(0);
+    for (uint32_t position = 0; position < 12; ++position) {
+      for (uint32_t n = position; n < 48; n += 12) {
+        const auto at_ms = static_cast<int64_t>(random.below(2) * random.below(99));
+        if (n == 0 || random.one_in(2)) made.add(position, {std::to_string(n), "base", at_ms});
+      }
+    }
+    const TablePage base = made.page();
+    Entries model = entries_of(base);
+    Excerpt excerpt;
+    PartLabel label;
+    label.to = 11;
+    std::string bytes;
+    for (int step = 0; step < 40 && !model.empty(); ++step) {
+      const std::string text = std::to_string(random.below(48));
+      const PageName name = name_of(text);
+      if (name.position < label.from || name.position > label.to) continue;
+      excerpt.add(bytes.empty() ? base : TablePage(label, bytes), {&name, 1});
+      REQUIRE(excerpt.find(name).has_value() == model.contains(text));
+      if (const uint64_t what = random.below(4); what == 0) {
+        excerpt.put(name, std::nullopt);
+        model.erase(text);
+      } else if (what == 1) {
+        model[text] = {std::string(random.below(200), 'v'), random.below(3) * 40};
+        excerpt.put(name, PageEntry(text, model[text].first, model[text].second));
+      }
+      if (random.one_in(3)) excerpt.trim({});
+      uint32_t border = 0;
+      if (auto upper = random.one_in(15) ? excerpt.split(&border) : std::nullopt) {
+        const bool goes_up = random.one_in(2);
+        if (goes_up) excerpt = *upper;
+        (goes_up ? label.from : label.to) = goes_up ? border : border - 1;
+        std::erase_if(model, [&](const auto& each) {
+          return (name_of(each.first).position >= border) != goes_up;
+        });
+      }
+      label = excerpt.applied_to(label);
+      REQUIRE(label.count == model.size());
+      if (model.empty()) break;
+      bytes = excerpt.rebuild(label, base);
+      REQUIRE((entries_of(TablePage(label, bytes)) == model));
+    }
+  }
+}
+
 TEST_CASE("paged table: the records of a page and of a head have these bytes") {
   PageMaker made(0);
   made.add(0x10, {"a", "1", 0});

@@ -190,6 +190,10 @@ void draw_live_fields(CommandContext& c, const Lookup& hash, const Draws& draws,
   IntScratch field_scratch, value_scratch;
   if (draws.count * 3 < draws.size && hash.size() <= draws.size * 2) {
     // At least every third draw is of use, so the hash need not be gone through.
+    if (PagedTable* paged = paged_table(hash.collection())) {
+      const uint64_t of_all = draws.count * hash.size() / draws.size;
+      paged->expect_draws(of_all + of_all / 4, c.random());
+    }
     DistinctNames seen = no_names(c);
     for (uint64_t left = draws.count; left > 0;) {
       const HashField one =

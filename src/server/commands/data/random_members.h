@@ -65,14 +65,17 @@ void sample(const Collection& collection, const Large* large, uint64_t size, uin
   PagedTable* paged = paged_table(collection);
   if ((large != nullptr || paged != nullptr) && count * 3 < size) {
     // Few of many are drawn one by one, and drawn again if they came before. O(count).
+    if (paged != nullptr) {
+      paged->expect_draws(count + (count * (count - 1) + size - 1) / size, random);
+      // A name may lie in an excerpt and in its page, so its address does not identify it.
+      for (std::unordered_set<std::string_view> names(count); names.size() < count;) {
+        const PageEntry entry = paged->draw(random);
+        if (names.insert(entry.member()).second) visit(entry);
+      }
+      return;
+    }
     std::unordered_set<const void*> drawn;
     drawn.reserve(count);
-    if (paged != nullptr)
-      paged->expect_draws(count + (count * (count - 1) + size - 1) / size, random);
-    while (paged != nullptr && drawn.size() < count) {
-      const PageEntry entry = paged->draw(random);
-      if (drawn.insert(entry.member().data()).second) visit(entry);
-    }
     while (drawn.size() < count) {
       const auto* entry =
           large->table().random_entry([&](uint64_t below) { return random.below(below); });
