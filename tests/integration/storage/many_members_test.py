@@ -9,12 +9,12 @@ from fixtures.group import Group
 from fixtures.harness import Server, check, check_equal, info, main, wait_for
 from fixtures.moves import moves, ordered
 
-COUNT = 50_000  # 25 MB
+COUNT = 100_000  # 25 MB
 LIMIT = "memory.limit=16mb"
 
 
 def members(first, count):
-    return [b"%07d" % i * 70 for i in range(first, first + count)]
+    return [b"%07d" % i * 35 for i in range(first, first + count)]
 
 
 def fields(first, count):
@@ -64,7 +64,7 @@ def test_a_set(run):
 
 
 def test_a_hash():
-    old, new = b"o" * 500, b"new"
+    old, new = b"o" * 250, b"new"
     with Server(LIMIT) as server, server.client(timeout=60) as c:
         for first in range(0, COUNT, 2500):
             check_equal(c("HSET", "h", *pairs(fields(first, 2500), old)), 2500)
