@@ -20,6 +20,31 @@ constexpr std::string_view kNoAclFile =
     "the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis "
     "configuration file set) in order to store users in the Redis configuration.";
 
+// The text of an ACL file with the users of the configuration.
+std::string users_text(const Options& options) {
+  std::string text;
+  for (const std::string& user : options.users) text += "user " + user + "\n";
+  return text;
+}
+
+// Returns the text with which `acl` is saved in place of `before`. The hash of a password from the
+// environment or command line would outlive a change of it, so `nopass` stands for that password.
+std::string text_to_save(const Acl& acl, std::string_view before, const Options& options,
+                         const CommandTable& commands) {
+  std::string text = acl.file_text();
+  const auto given = options.overrides.find("resp.password");
+  if (given == options.overrides.end() || given->second.value != options.resp_password) return text;
+  Acl saved(commands);
+  if (!saved.load(before, "", [](AclUser&) {}).empty() || !saved.default_is_open()) return text;
+  const size_t line = ("\n" + text).find("\nuser default on ");
+  if (line == text.npos) return text;
+  const std::string_view rules = std::string_view(text).substr(line, text.find('\n', line) - line);
+  const std::string hash = " #" + password_hash(options.resp_password);
+  const size_t at = rules.find(hash);
+  if (at == rules.npos || rules.find(" #") != rules.rfind(" #")) return text;
+  return text.replace(line + at, hash.size(), " nopass");
+}
+
 Counter& counter_of(ServerStats& stats, AclReason reason) {
   switch (reason) {
     case AclReason::kKey:
@@ -311,9 +336,8 @@ Status Access::read_own_users(Acl* into) const {
   const std::string& path = options_.resp_acl_file;
   if (!loads_users_ || (path.empty() && options_.users.empty())) return {};
   if (path.empty()) {
-    std::string text;
-    for (const std::string& user : options_.users) text += "user " + user + "\n";
-    const std::string errors = into->load(text, options_.config_file, [](AclUser&) {});
+    const std::string errors =
+        into->load(users_text(options_), options_.config_file, [](AclUser&) {});
     return errors.empty() ? Status() : Status::invalid(errors);
   }
   if (disk_ == nullptr) return Status::invalid("resp.acl_file: there are no files here");
@@ -333,9 +357,12 @@ bool Access::is_kept_as_shared(std::string_view user) const {
 std::vector<std::string> Access::configured_users() const {
   Acl without(clients_.commands());
   without.set_default_password(options_.resp_password);
-  const std::string text = acl_.file_text(), plain_default = without.file_text();
+  const auto to_save = [this](const Acl& acl) {
+    return text_to_save(acl, users_text(options_), options_, clients_.commands());
+  };
   std::vector<std::string> users;
   if (!options_.resp_acl_file.empty()) return users;
+  const std::string text = to_save(acl_), plain_default = to_save(without);
   for (const std::string_view line : lines_of(text)) {
     const std::string_view user = line.substr(5);
     const bool is_shared = is_kept_as_shared(user.substr(0, user.find(' ')));
@@ -417,7 +444,11 @@ std::string Access::save_acl_file() {
 
 std::string Access::write_acl_file() {
   HF_ASSERT(disk_ != nullptr);
-  const Status saved = disk_->replace_file(options_.resp_acl_file, acl_.file_text());
+  const Result<std::string> before = disk_->read_file(options_.resp_acl_file);
+  const std::string text = before.ok()
+                               ? text_to_save(acl_, before.value(), options_, clients_.commands())
+                               : acl_.file_text();
+  const Status saved = disk_->replace_file(options_.resp_acl_file, text);
   if (saved.ok()) return {};
   log_error("ACL SAVE failed", {{"file", options_.resp_acl_file}, {"reason", saved.message()}});
   return "There was an error trying to save the ACLs. Please check the server logs for more "

@@ -146,5 +146,23 @@ def test_a_hash_in_yaml_is_not_taken_for_a_comment(tmp_path):
     check("in quotes" in refusal(config), "a user without quotes")
 
 
+@pytest.mark.parametrize("place", ["yaml", "acl file"])
+def test_saved_users_do_not_outlive_a_password_from_the_environment(tmp_path, place):
+    users = written(tmp_path / "users.acl", "")
+    config = written(tmp_path / "holdfast.yaml",
+                     f"resp.acl_file: {users}\n" if place == "acl file" else "log.level: info\n")
+    with Server(config=config, env={"HOLDFAST_RESP_PASSWORD": "old"}) as server:
+        with server.client() as c:
+            c("AUTH", "old")
+            c("ACL", "SETUSER", "default", "-flushall")
+            c("CONFIG", "REWRITE")
+        server.env = {"HOLDFAST_RESP_PASSWORD": "new"}
+        restart(server)
+        check(is_closed(server) and not accepts(server, "old"), "the old password")
+        with server.client() as c:
+            c("AUTH", "new")
+            check(c.error("FLUSHALL").startswith("NOPERM"), "the saved rule")
+
+
 if __name__ == "__main__":
     main(globals())
