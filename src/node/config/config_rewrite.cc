@@ -4,6 +4,7 @@
 // that the editing does not understand (a flow map over several lines, say) gives a text that does
 // not read back as wanted; then nothing is written.
 #include <algorithm>
+#include <filesystem>
 #include <iterator>
 #include <optional>
 #include <ranges>
@@ -343,6 +344,14 @@ Status rewrite_config(const Options& current, Disk& disk, StoreFormat format) {
   if (is_generated) {
     return Status::invalid(path + " is written anew at each start: make the change at a gateway, " +
                            "which keeps it, or with 'holdfast cluster start --set'");
+  }
+  const auto is_new_secret = [&](const OptionSpec& option) {
+    return option.type == "secret" && option.get(wanted) != option.get(in_file.value().options);
+  };
+  if (std::ranges::any_of(option_table(), is_new_secret)) {
+    std::error_code ignored;  // The new file gets the old one's mode, if the file system has modes.
+    std::filesystem::permissions(path, std::filesystem::perms::others_all,
+                                 std::filesystem::perm_options::remove, ignored);
   }
   const Status saved = disk.replace_file(path, text.value());
   return saved.ok() ? check_overrides(current) : saved;

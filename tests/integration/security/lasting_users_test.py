@@ -164,5 +164,14 @@ def test_saved_users_do_not_outlive_a_password_from_the_environment(tmp_path, pl
             check(c.error("FLUSHALL").startswith("NOPERM"), "the saved rule")
 
 
+def test_a_saved_password_is_not_for_everybody_to_read(tmp_path):
+    config = written(tmp_path / "holdfast.yaml", "log.level: info\n")
+    config.chmod(0o644)
+    with Server(config=config) as server, server.client() as c:
+        c("CONFIG", "SET", "requirepass", "word")
+        c("CONFIG", "REWRITE")
+    check_equal(config.stat().st_mode & 0o777, 0o640)
+
+
 if __name__ == "__main__":
     main(globals())
