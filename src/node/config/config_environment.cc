@@ -33,14 +33,20 @@ bool describes_a_service(std::string_view name, std::string_view value) {
          (name.ends_with("_PORT") && value.find("://") != value.npos);
 }
 
-void warn_if_mistyped(const std::string& name, ConfigDraft* draft) {
+void report_if_mistyped(const std::string& name, ConfigDraft* draft) {
   const std::string warning = shown_key(name) + " is not an option and is ignored; ";
+  // A server that ignored its password would be open.
+  const auto suggest = [&](const std::string& meant) {
+    const std::string question = "did you mean " + meant + "?";
+    if (!meant.starts_with(variable_of("resp.password"))) return draft->warn(warning + question);
+    draft->error(shown_key(name) + " is not an option; " + question);
+  };
   std::vector<std::string> variables;
   bool in_section = false;
   for (const OptionSpec& option : option_table()) {
     variables.push_back(variable_of(option.name));
     if (!option.redis_name.empty() && name == variable_of(option.redis_name)) {
-      return draft->warn(warning + "did you mean " + variables.back() + "?");
+      return suggest(variables.back());
     }
     const size_t dot = option.name.find('.');
     if (dot == std::string_view::npos) continue;
@@ -59,8 +65,8 @@ void warn_if_mistyped(const std::string& name, ConfigDraft* draft) {
     nearest = nearest_word(typed, words);
     if (!nearest.empty()) nearest += kFileSuffix;
   }
-  draft->warn(warning + (nearest.empty() ? "'holdfast reference' lists all options"
-                                         : "did you mean " + variable_of(nearest) + "?"));
+  if (nearest.empty()) return draft->warn(warning + "'holdfast reference' lists all options");
+  suggest(variable_of(nearest));
 }
 
 }  // namespace
@@ -101,7 +107,7 @@ void read_environment(const Environment& environment, ConfigDraft* draft) {
     const auto found =
         std::ranges::find_if(table, [&key = name](const OptionSpec& o) { return sets(key, o); });
     if (found == table.end()) {
-      warn_if_mistyped(name, draft);
+      report_if_mistyped(name, draft);
       continue;
     }
     const OptionSpec& option = *found;

@@ -173,5 +173,12 @@ def test_a_saved_password_is_not_for_everybody_to_read(tmp_path):
     check_equal(config.stat().st_mode & 0o777, 0o640)
 
 
+@pytest.mark.parametrize("name", ["REQUIREPASS", "RESP_PASWORD", "RESP_PASWORD_FILE"])
+def test_a_password_under_a_mistyped_name_is_refused(tmp_path, monkeypatch, name):
+    monkeypatch.setenv(f"HOLDFAST_{name}", "word")
+    told = refusal(written(tmp_path / "holdfast.yaml", "log.level: info\n"))
+    check("did you mean HOLDFAST_RESP_PASSWORD" in told, told)
+
+
 if __name__ == "__main__":
     main(globals())

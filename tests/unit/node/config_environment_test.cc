@@ -73,9 +73,7 @@ TEST_CASE("environment: variables of Kubernetes and of tools are no options") {
 
 TEST_CASE("environment: a likely mistake gets a warning") {
   for (const auto& [name, meant] :
-       Environment{{"HOLDFAST_RESP_PASWORD", "did you mean HOLDFAST_RESP_PASSWORD?"},
-                   {"HOLDFAST_RESP_PASWORD_FILE", "did you mean HOLDFAST_RESP_PASSWORD_FILE?"},
-                   {"HOLDFAST_TLS_CRT_FILE", "did you mean HOLDFAST_TLS_CERT_FILE?"},
+       Environment{{"HOLDFAST_TLS_CRT_FILE", "did you mean HOLDFAST_TLS_CERT_FILE?"},
                    {"HOLDFAST_MAXMEMORY", "did you mean HOLDFAST_MEMORY_LIMIT?"},
                    {"HOLDFAST_RESP_SOMETHING_QUITE_DIFFERENT", "lists all options"},
                    {"HOLDFAST_PASSWORD", "set HOLDFAST_RESP_PASSWORD"}}) {
