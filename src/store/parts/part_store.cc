@@ -19,7 +19,7 @@ bool is_page(const Part& part) { return is_page(home_of(part).type, part); }
 // Returns the part whose record has to be read for this one.
 const Part& stored_part(const Part& part) {
   const Part* base = base_of(part);
-  return base != nullptr ? *base : part;
+  return *(base != nullptr ? base : &part);
 }
 
 uint64_t changed_bytes_of(const Part& part) {
