@@ -110,7 +110,7 @@ void Checkpoint::begin() {
   // drops of databases may be newer: then nothing is written before they are committed (S3).
   start_ = state_();
   ++begun_count_;
-  reshape_bytes_ = 0;
+  cleaned_bytes_ = reshape_bytes_ = 0;
   writing_ = std::move(tracked_);
   tracked_ = DirtyKeys(!writing_.odd());
   slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
@@ -142,6 +142,7 @@ bool Checkpoint::reshapes(DbId db, Object& object, bool can_wait) {
 bool Checkpoint::would_free_room() const {
   constexpr uint64_t kMuch = 32 << 20;
   constexpr int64_t kPauseMs = 5000;
+  if (has_cleaned_its_share()) return true;
   uint64_t keys = 0;
   for (int db = 0; db < kDbCount; ++db) keys += keyspace_.size(static_cast<DbId>(db));
   const bool most = tracked_.flushed().any() || tracked_.size() > keys ||
@@ -187,7 +188,7 @@ void Checkpoint::next_slice() {
   if (writing_.empty() && !linked_.empty()) return next_linked();
   if (writing_.empty()) {
     if (parts_.tidy()) return;
-    if (cleans_) {
+    if (cleans_ && !has_cleaned_its_share()) {
       clean_some();
     } else {
       finish();
@@ -306,6 +307,13 @@ void Checkpoint::step_large() {
   write_when_committed();
 }
 
+// The rest is left to the next checkpoint, which follows at once.
+bool Checkpoint::has_cleaned_its_share() const {
+  constexpr uint64_t kShareOfLimit = 4, kLeastBytes = 4 << 20;
+  const PartStore& store = keyspace_.parts();
+  return store.cools() && cleaned_bytes_ >= std::max(store.share() / kShareOfLimit, kLeastBytes);
+}
+
 // What is live in a place of the device that is mostly dead goes elsewhere, and leaves it free.
 void Checkpoint::clean_some() {
   dropped_.reset();  // what is listed from now on has a record
@@ -356,6 +364,7 @@ void Checkpoint::copied(size_t n, RecordRef ref) {
 
 // A value that is in memory does without a damaged part of its log: it gets a new base.
 void Checkpoint::visit_part(Part& part, std::string_view image) {
+  if (part.died == Part::kAlive) cleaned_bytes_ += part.size;
   if (parts_.move(part, image)) return;
   const PartsHome& home = *part.owner->home();
   const std::string name = home.value_key;  // The home may go with the log.
@@ -379,6 +388,7 @@ void Checkpoint::visit_part(Part& part, std::string_view image) {
 // Written anew: from memory, where its value is not on the device only.
 void Checkpoint::visit(const RecordKey& record, std::string_view image) {
   if (Part* part = keyspace_.parts().find(record.ref)) return visit_part(*part, image);
+  cleaned_bytes_ += image.size();
   const KeyRef key = keyspace_.key(record.key);
   try {
     if (keyspace_.parts().head(record.ref) != nullptr) keyspace_.find_value(record.db, key);

@@ -79,7 +79,8 @@ class Checkpoint : private RecordOwner {
   // Called when one fails: nothing may be written any more.
   void on_failure(Done hook) { on_failure_ = std::move(hook); }
 
-  // Most of what the records hold is gone since the last one: another would give much room free.
+  // Another one would give much room free: the last has left cleaning undone, or most of what the
+  // records hold is gone since.
   bool would_free_room() const;
   // So many keys were renamed since the last one began that their slices might get long.
   bool has_many_renames() const { return tracked_.linked_count() > kSliceKeys; }
@@ -161,6 +162,7 @@ class Checkpoint : private RecordOwner {
   void step_large();
   void step_parts();
   void clean_some();
+  bool has_cleaned_its_share() const;
   void look(std::span<const RecordKey> records, std::span<Wish> wishes) override;
   void copied(size_t n, RecordRef ref) override;
   void visit(const RecordKey& record, std::string_view image) override;
@@ -220,6 +222,7 @@ class Checkpoint : private RecordOwner {
   std::vector<std::string> large_image_;    // what was encoded of it
 
   PartsWriter parts_;
+  uint64_t cleaned_bytes_ = 0;  // that cleaning has brought into memory, where they stay to the end
   uint64_t reshape_bytes_ = 0;  // of the values that reshapes() has left for the next one
 
   std::vector<Object*> looked_at_;  // by the last look()

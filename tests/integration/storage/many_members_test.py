@@ -2,6 +2,8 @@
 
 The fixtures check that each server's resident memory keeps its bound, also at a start.
 """
+import random
+
 import pytest
 
 from fixtures.cluster import PATIENT, Cluster
@@ -93,6 +95,18 @@ def test_changes_that_are_undone_leave_memory():
         for first in range(0, COUNT, 5000):
             check("WRONGTYPE" in c.error("EVAL", script, 0, *members(first, 5000)), "the error")
         check_equal([c("SCARD", "s"), c("SET", "other", 1)], [COUNT, "OK"])
+
+
+def test_cleaning_behind_scattered_changes_keeps_the_bound():
+    def member(number):
+        return random.Random(number).randbytes(400)
+
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        for first in range(0, 500_000, 2500):
+            c("SADD", "s", *map(member, range(first, first + 2500)))
+        for _ in range(15):
+            names = [member(number) for number in random.sample(range(500_000), 2500)]
+            check_equal(c.pipeline([("SREM", "s", *names), ("SADD", "s", *names)]), [2500] * 2)
 
 
 def test_replicas_take_turns_too():
