@@ -111,7 +111,7 @@ void Server::listen_to(Shard& shard) {
   shard.events().on_commit = [this, &shard] {
     source_->committed();
     front_.committed(shard);
-    if (shard.replica()->core().may_begin_round()) begin_round_soon(shard);
+    if (shard.replica()->core().may_begin_round()) begin_round_next_turn(shard);
     if (cross_shard_ != nullptr) cross_shard_->committed(shard);
   };
   shard.events().on_failure = [this](const Status& status) { on_failure(status); };
@@ -164,7 +164,7 @@ void Server::turn_end() {
                 [this](uint64_t id) { return session(id) == nullptr || session(id)->look(); });
   followers_->work();
   migrations_->turn();
-  if (!to_confirm_.empty() || !owing_rounds_.empty()) confirm_reads();
+  confirm_reads();
   front_.flush();
   front_.free_closed();
   indexing_.turn_end();

@@ -189,7 +189,7 @@ class Server {
 
   // All entries of this turn. Once a turn.
   Dependency entries_of_turn();
-  void begin_round_soon(Shard& shard);
+  void begin_round_next_turn(Shard& shard);
   void confirm_reads();
   void turn_end();
   void listen_to(Shard& shard);
@@ -254,6 +254,7 @@ class Server {
   };
   std::vector<Unconfirmed> to_confirm_;  // of this turn
   std::vector<Shard*> owing_rounds_;     // at this turn's end
+  std::vector<Shard*> gathering_;        // and at the next one's
   size_t expires_next_ = 0;              // the shard, by its place, that goes first
   bool active_expire_ = true;
   bool expire_slice_pending_ = false;

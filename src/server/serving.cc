@@ -38,13 +38,17 @@ bool Server::waits_for_lease(const Session& session, const Command& command, con
 
 CommitPoint Server::confirmation(Shard& shard) {
   const uint64_t round = mutant(Mutant::kServeWithoutLease) ? 0 : shard.replica()->await_round();
-  if (round != 0) begin_round_soon(shard);
+  // The round begins at the turn's end, so that it confirms all reads of the turn.
+  if (round != 0 && !std::ranges::contains(owing_rounds_, &shard)) owing_rounds_.push_back(&shard);
   return {&shard, 0, round};
 }
 
-// The round begins at the turn's end, so that it confirms all reads of the turn.
-void Server::begin_round_soon(Shard& shard) {
-  if (!std::ranges::contains(owing_rounds_, &shard)) owing_rounds_.push_back(&shard);
+// Clients that a round has just released send again while the other replies are being written. One
+// more look at the sockets lets them share the round of those that wait already.
+void Server::begin_round_next_turn(Shard& shard) {
+  if (std::ranges::contains(gathering_, &shard)) return;
+  gathering_.push_back(&shard);
+  reactor_.post([] {});
 }
 
 void Server::confirm_later(Shard& shard, const Session& session) {
@@ -57,10 +61,14 @@ void Server::confirm_later(Shard& shard, const Session& session) {
 // have to answer them.
 void Server::confirm_reads() {
   for (size_t i = 0; i < owing_rounds_.size(); ++i) {  // By index, because a step may add one.
-    Replica& replica = *owing_rounds_[i]->replica();
-    if (replica.core().may_begin_round()) replica.step(ReadsGathered{});
+    Shard* const shard = owing_rounds_[i];
+    if (shard->replica()->core().may_begin_round() && !std::ranges::contains(gathering_, shard)) {
+      shard->replica()->step(ReadsGathered{});
+    }
   }
   owing_rounds_.clear();
+  owing_rounds_.swap(gathering_);
+  if (to_confirm_.empty()) return;
   for (const auto& [shard, waiting] : std::exchange(to_confirm_, {})) {
     std::vector<std::pair<uint64_t, uint64_t>> asked;  // who, and how far its input had come
     for (const uint64_t id : waiting) {
