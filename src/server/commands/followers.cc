@@ -1,5 +1,6 @@
 // What servers that follow this one ask for, as Redis has it: SYNC, PSYNC and REPLCONF, which the
 // stream of a followed server uses too; and FAILOVER, which gives them the lead.
+#include <algorithm>
 #include <string>
 
 #include "base/text/parse_number.h"
@@ -243,6 +244,12 @@ bool parse_failover(CommandContext& c, Failover::Plan& plan, bool* aborts) {
   return true;
 }
 
+bool has_feeds_or_devices(CommandContext& c) {
+  const auto has_some = [](const Devices* all) { return all != nullptr && all->count() > 0; };
+  return !c.shard().keyspace().catalog().feeds().empty() ||
+         std::ranges::any_of(c.server.hooks().devices(), has_some);
+}
+
 void follower_failover(CommandContext& c) {
   Failover::Plan plan;
   bool aborts = false;
@@ -265,6 +272,11 @@ void follower_failover(CommandContext& c) {
   }
   const auto followers = c.server.followers().connected();
   if (followers.empty()) return c.fail("ERR FAILOVER requires connected replicas.");
+  if (!plan.forced && has_feeds_or_devices(c)) {
+    return c.fail(
+        "ERR FAILOVER would leave this server's feeds, WAL devices or volumes behind, because a "
+        "replica does not get them. Use FORCE to go on without them");
+  }
   for (const Followers::Connected& one : followers) {
     const uint16_t port = one.follower->terms.port;
     if (port == 0) continue;  // a tool

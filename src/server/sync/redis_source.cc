@@ -413,7 +413,7 @@ std::vector<Problem> RedisSource::problems() const {
 
 std::vector<std::string> RedisSource::notes() const {
   if (!follows()) return {};
-  const std::string note = "users and settings are not replicated from " +
+  const std::string note = "feeds, devices, users and settings are not replicated from " +
                            followed_address(stream_->at) +
                            ": set them up here before clients move over";
   if (failures_.count > 1 && failures_.wait_s == 0) return {note, failures_text()};

@@ -10,6 +10,7 @@ import tempfile
 import threading
 import time
 
+import pytest
 from fixtures.cluster import PATIENT
 from fixtures.following import (Writer, caught_up, follow, has_all, leads, redis, replication,
                                 same_data)
@@ -206,6 +207,19 @@ def test_a_redis_without_modules_gets_the_rest_and_not_the_lead():
         for said in (run(BINARY, "status", "--port", server.port, expect=1),
                      ours.error("FAILOVER")):
             check("no module for JSON documents and Bloom filters" in said, said)
+        ours("FAILOVER", "TO", "127.0.0.1", other.port, "FORCE", "TIMEOUT", 10000)
+        wait_for("another lead", lambda: leads(theirs))
+
+
+@pytest.mark.parametrize("made", [("FEED", "CREATE", "changes", "MATCH", "*"),
+                                  ("WAL", "CREATE", "orders", "SIZE", "16mb"),
+                                  ("VOLUME", "CREATE", "disk", "16mb")], ids=lambda made: made[0])
+def test_a_failover_leaves_no_feed_or_device_behind_unasked(made):
+    with Server() as server, server.client() as ours, Server() as other, other.client() as theirs:
+        ours(*made), ours("SET", "k", "v")
+        theirs("REPLICAOF", "127.0.0.1", server.port)
+        has_all(ours, theirs)
+        check("Use FORCE" in ours.error("FAILOVER"), "no refusal")
         ours("FAILOVER", "TO", "127.0.0.1", other.port, "FORCE", "TIMEOUT", 10000)
         wait_for("another lead", lambda: leads(theirs))
 
