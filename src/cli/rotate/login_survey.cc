@@ -21,7 +21,10 @@ constexpr std::string_view kSurveyorName = "holdfast-rotate";  // of this tool's
 
 Status save_password(RespClient& client, const std::string& password) {
   const Result<RespValue> dir = client.ask_ok({"CONFIG", "GET", "data.dir"});
-  if (!dir.ok() || !is_from_init(dir.value().field("data.dir").text)) return dir.status();
+  if (!dir.ok()) return dir.status();
+  if (!is_from_init(dir.value().field("data.dir").text)) {
+    return Status::invalid("only files from 'holdfast init' are changed for you");
+  }
   const Status set = client.ask_ok({"CONFIG", "SET", "resp.password", password}).status();
   return set.ok() ? client.ask_ok({"CONFIG", "REWRITE"}).status() : set;
 }

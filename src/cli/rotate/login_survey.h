@@ -56,7 +56,7 @@ class LoginSurveyor {
   // Sends a SHARE command to the node that decides on it.
   Status change(const std::vector<std::string>& words);
   // Has each process that `holdfast init` has set up write this resp.password into its file.
-  // Returns the failures.
+  // Returns the failures, and one for each other process.
   std::vector<Status> save_in_files(const std::string& password) const;
 
  private:

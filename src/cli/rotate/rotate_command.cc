@@ -323,7 +323,7 @@ Status Rotation::add() {
 void Rotation::save_in_files(const std::string& password) const {
   if (user_ != "default") return;
   for (const Status& failure : surveyor_.save_in_files(password)) {
-    remark("the old password is still in the file of {}", failure.message());
+    remark("change resp.password yourself in the settings of {}", failure.message());
   }
 }
 

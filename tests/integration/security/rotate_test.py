@@ -52,6 +52,7 @@ def rotate_to(new, where, password, port, user="default"):
         said = tool(where, password, "rotate", user, "--port", port, "--password-file", "-", *step,
                     input=new.encode())
     check("done: " in said, said)
+    return said
 
 
 def commands_in(text):
@@ -211,7 +212,7 @@ def test_no_file_or_command_revives_a_password():
     with Server("resp.password=old", "resp.previous_password=older", f"resp.port={port}") as server:
         where = server.directory
         early = logged_in(server.client(), "older")
-        rotate_to("new", where, "old", port)
+        check("change resp.password yourself" in rotate_to("new", where, "old", port), "its own")
         check(early.at_end(), "a connection with resp.previous_password")
         with logged_in(server.client(), "new") as c:
             for command in (("SHARE", "DROP", "requirepass"),
