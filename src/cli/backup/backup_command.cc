@@ -122,7 +122,6 @@ class Backup {
   int64_t prunes_ns_ = INT64_MIN;   // when it is time to prune again
   int64_t tells_ns_ = INT64_MIN;    // when it is time to tell the moment again
   bool knows_origin_ = false;  // The last look has shown that the stores are those of the backup.
-  bool warned_of_shared_ = false, warned_of_origin_ = false;
   ProgressLine progress_;
 };
 
@@ -260,12 +259,6 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
   if (noted.ok()) noted = save_shared(found.value().front().primary);
   if (noted.ok()) noted = devices_.note(origin.value());
   if (!noted.ok()) return noted;
-  if (!origin.value().told && !std::exchange(warned_of_origin_, true)) {
-    std::fputs(
-        "feeds and devices are left out: the user needs "
-        "+shard|info +feed|list +wal|list +volume|list\n",
-        stderr);
-  }
   found_ms_ = asked_ms;
   knows_origin_ = !origin.value().stores.empty();
   return found;
@@ -282,11 +275,8 @@ Status Backup::save_shared(const Address& primary) {
   if (state.status().code() == Code::kUnavailable) {
     return primary_lost(primary, state.status());
   }
-  if (state.status().code() == Code::kInvalid && !std::exchange(warned_of_shared_, true)) {
-    std::fputs("shared users and settings are left out: the user needs +share|list +acl|list\n",
-               stderr);
-  }
-  return {};
+  const bool is_forbidden = state.status().code() == Code::kInvalid;
+  return is_forbidden ? lacks_backup_rights(state.status().message()) : Status();
 }
 
 // Called by a shard's thread before each connection. Nothing is copied from stores that the

@@ -42,7 +42,7 @@ struct RestoreCommand {
   bool no_field_expiry = false;  // the file leaves out when hash fields expire
   bool for_valkey = false;       // the file has the format of Valkey 9
 };
-ExitCode run_restore(const RestoreCommand& command);
+ExitCode run_restore(RestoreCommand command);
 ExitCode verify_backup(const std::string& directory);
 bool is_backup(const std::string& directory);
 

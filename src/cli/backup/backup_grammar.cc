@@ -51,7 +51,8 @@ void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loadi
       ->excludes("--replace", "--exact");
   restore->add_flag("--shared", loading.shared,
                     "Also restore the users and settings that were set through a gateway");
-  restore->add_flag("--devices", loading.devices, "Also restore the WAL devices and volumes");
+  restore->add_flag("--devices", loading.devices,
+                    "Restore the WAL devices and volumes with other flags too");
   restore->add_flag("--dry-run", loading.dry_run, "Say what would change, and change nothing");
   restore
       ->add_option("--timeout", loading.timeout_s, "How long to wait for a failover; 0 is no limit")

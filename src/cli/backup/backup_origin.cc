@@ -34,15 +34,19 @@ std::string feed_line(const Feed& feed) {
       quoted(std::string_view(feed.pattern), SIZE_MAX), feed.max_length, feed.value_bytes);
 }
 
-bool is_forbidden(const RespValue& answer) { return answer.text.starts_with("NOPERM"); }
+// A backup that could not ask what there is would look complete without being so.
+Result<RespValue> ask_with_right(RespClient& client, const std::vector<std::string>& words) {
+  Result<RespValue> answer = client.ask(words);
+  const bool is_forbidden = answer.ok() && answer.value().text.starts_with("NOPERM");
+  return is_forbidden ? lacks_backup_rights(answer.value().text) : answer;
+}
 
 // What one primary tells. An older version may know nothing of it.
 Status ask_besides(RespClient& client, std::set<std::string>* lines, BackupOrigin* origin) {
-  const Result<RespValue> feeds = client.ask({"FEED", "LIST"});
-  const Result<RespValue> logs = feeds.ok() ? client.ask({"WAL", "LIST"}) : feeds;
-  const Result<RespValue> volumes = logs.ok() ? client.ask({"VOLUME", "LIST"}) : logs;
+  const Result<RespValue> feeds = ask_with_right(client, {"FEED", "LIST"});
+  const Result<RespValue> logs = feeds.ok() ? ask_with_right(client, {"WAL", "LIST"}) : feeds;
+  const Result<RespValue> volumes = logs.ok() ? ask_with_right(client, {"VOLUME", "LIST"}) : logs;
   if (!volumes.ok()) return volumes.status();
-  for (const auto& answer : {feeds, logs, volumes}) origin->told &= !is_forbidden(answer.value());
   for (const RespValue& feed : feeds.value().elements) {
     lines->insert(feed_line({.name = feed.field("name").text,
                              .stream = {},
@@ -142,6 +146,13 @@ Status as_passing(const Status& status) {
                                                        : Status::unavailable(status.message());
 }
 
+Status lacks_backup_rights(std::string_view refusal) {
+  return Status::denied(
+      fmt::format("{}; to miss nothing, a backup needs +shard|info +feed|list +wal|list "
+                  "+volume|list +share|list +acl|list",
+                  refusal));
+}
+
 Status primary_lost(const Address& primary, const Status& why) {
   HF_ASSERT(!why.ok());
   if (why.code() == Code::kDenied) return why;
@@ -161,12 +172,9 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
     if (!connected.ok()) return primary_lost(shard.primary, connected);
     std::vector<std::string> words = {"SHARD", "INFO"};
     if (shard.shard != 0) words.push_back(std::to_string(shard.shard));
-    const Result<RespValue> info = client.ask(words);
+    const Result<RespValue> info = ask_with_right(client, words);
     if (!info.ok()) return primary_lost(shard.primary, info.status());
-    origin.told &= !is_forbidden(info.value());
-    if (info.value().error() && !is_forbidden(info.value())) {
-      return primary_lost(shard.primary, info.value().status());
-    }
+    if (info.value().error()) return primary_lost(shard.primary, info.value().status());
     // A node that has just started may list no members yet, not even itself.
     const std::string& own = info.value().field("store").text;
     if (!own.empty() && own != hex16(0)) stores.insert(own);
@@ -208,7 +216,7 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms) {
   Status status = check_origin(disk, directory, origin, directory);
-  if (status.ok() && origin.told) status = note_besides(disk, directory, origin, now_ms);
+  if (status.ok()) status = note_besides(disk, directory, origin, now_ms);
   return status.ok() ? note_server(disk, directory, origin) : status;
 }
 

@@ -31,13 +31,14 @@ struct BackupOrigin {
   std::vector<std::string> stores;   // of its members; the address, if it has no store
   std::vector<std::string> besides;  // lines without their times
   std::vector<DeviceName> devices;
-  bool told = true;  // false: the user may not ask for all of that
   Identity identity = 0;
 };
 
 // Whatever has gone wrong at a server, another attempt or another node may do. Gives the error as
 // kUnavailable, unless it is a denial.
 Status as_passing(const Status& status);
+// The error for a user who may not ask what a server has besides its keys.
+Status lacks_backup_rights(std::string_view refusal);
 // The error for a node that has failed, or lost its shard, since it was named as a primary.
 Status primary_lost(const Address& primary, const Status& why);
 

@@ -443,7 +443,10 @@ ExitCode give_up(const Status& status) {
 
 }  // namespace
 
-ExitCode run_restore(const RestoreCommand& command) {
+ExitCode run_restore(RestoreCommand command) {
+  // Without flags, the target is meant to be empty, and to get all the data.
+  command.devices |= command.export_path.empty() && command.patterns.empty() && !command.missing &&
+                     !command.replace && !command.exact;
   Sweeper sweeper(command.export_path);
   if (command.export_path.empty()) {
     sweeper.say_if_interrupted("the restore was interrupted, and has changed nothing");

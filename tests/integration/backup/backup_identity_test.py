@@ -18,14 +18,21 @@ def test_a_clone_cannot_continue_the_backup_of_its_original(tmp_path, scheme):
         holdfast("relabel", "staging", "--dir", tmp_path / "data")
         with Server(directory=tmp_path) as clone, clone.client() as c:
             c("SET", "k", "staging")
-            c("ACL", "SETUSER", "few", "on", "nopass", "+info", "+time", "+psync", "+replconf")
-            for login in [], ["--user", "few"]:
-                told = holdfast("backup", place, "--port", clone.port, *login, status=69)
-                check("is another server" in told, told)
+            told = holdfast("backup", place, "--port", clone.port, status=69)
+            check("is another server" in told, told)
             holdfast("restore", place, "--replace", "--port", clone.port)
             check_equal(c("GET", "k"), b"production")
         original.start()
         holdfast("backup", place, "--port", original.port)
+
+
+@pytest.mark.parametrize("right", ["shard|info", "feed|list", "wal|list", "volume|list",
+                                   "share|list"])
+def test_a_user_who_may_not_ask_what_there_is_makes_no_backup(tmp_path, right):
+    with Server() as server, server.client() as c:
+        c("ACL", "SETUSER", "few", "on", "nopass", "~*", "+@all", f"-{right}")
+        told = holdfast("backup", tmp_path, "--port", server.port, "--user", "few", status=69)
+        check(f"+{right}" in told, told)
 
 
 def test_a_backup_without_an_identity_goes_on_and_gets_one(tmp_path):

@@ -55,7 +55,7 @@ Status DeviceBackup::note(const BackupOrigin& origin) {
   is_loaded_ = true;
   devices_ = origin.devices;
   for (const DeviceCopy& copy : copies_) {
-    if (origin.told && std::ranges::count(devices_, copy.device) == 0) mark_gone(copy.device);
+    if (std::ranges::count(devices_, copy.device) == 0) mark_gone(copy.device);
   }
   return {};
 }
