@@ -1,8 +1,8 @@
-// See log.h. Lines are formatted here; spdlog takes care of sinks and of concurrent writers.
+// See log.h.
 //
 // What must hold: one event is one line, whatever bytes a message or a field has, and a JSON line
-// is valid JSON in valid UTF-8. Logging never throws: what the library reports becomes a Status,
-// or is dropped when there is nobody to tell.
+// is valid JSON in valid UTF-8. A line leaves in one write, so those of several threads or
+// processes do not mix. If that write fails, there is nobody to tell.
 //
 // The journal of systemd has a time for each line and takes its priority from "<N>" in front of it
 // (sd-daemon(3)). $JOURNAL_STREAM names the file that goes there, which standard error may not be.
@@ -10,19 +10,17 @@
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
-#include <spdlog/logger.h>
-#include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/basic_file_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
+#include <cstdio>
 #include <cstdlib>
-#include <exception>
-#include <memory>
+#include <filesystem>
 #include <mutex>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -42,20 +40,6 @@ bool stderr_is_journal() {
          fmt::format("{}:{}", file.st_dev, file.st_ino) == journal;
 }
 
-std::shared_ptr<spdlog::logger> make_logger(const std::string& file) {
-  spdlog::sink_ptr sink;
-  if (file.empty()) {
-    sink = std::make_shared<spdlog::sinks::stderr_sink_mt>();
-  } else {
-    sink = std::make_shared<spdlog::sinks::basic_file_sink_mt>(file);
-  }
-  auto logger = std::make_shared<spdlog::logger>("holdfast", std::move(sink));
-  logger->set_pattern("%v");
-  logger->set_level(spdlog::level::trace);  // the level is decided before a line is formatted
-  logger->flush_on(spdlog::level::trace);
-  return logger;
-}
-
 struct LogState {
   std::atomic<LogLevel> level = LogLevel::kInfo;
   std::atomic<bool> json = false;
@@ -65,8 +49,8 @@ struct LogState {
   std::function<bool(LogLevel, std::string_view)> is_detail;
   std::mutex mutex;
   std::atomic<bool> to_journal = stderr_is_journal();
-  std::string file;                                          // under mutex
-  std::shared_ptr<spdlog::logger> logger = make_logger("");  // under mutex
+  std::string file;            // under mutex
+  std::FILE* output = stderr;  // under mutex
 };
 
 // Never destroyed: objects with static lifetime may log in their destructors.
@@ -76,16 +60,16 @@ LogState& state() {
 }
 
 Status open_log(const std::string& file) {
-  try {
-    auto logger = make_logger(file);
-    std::lock_guard lock(state().mutex);
-    state().file = file;
-    state().to_journal = file.empty() && stderr_is_journal();
-    state().logger = std::move(logger);
-    return {};
-  } catch (const std::exception& error) {
-    return Status::io("open log file " + file + ": " + error.what());
-  }
+  std::error_code ignored;  // If the folder cannot be made, fopen() says why.
+  std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
+  std::FILE* const output = file.empty() ? stderr : std::fopen(file.c_str(), "ae");
+  if (output == nullptr) return Status::from_errno("open log file " + file, errno);
+  std::setvbuf(output, nullptr, _IONBF, 0);
+  std::lock_guard lock(state().mutex);
+  state().file = file;
+  state().to_journal = file.empty() && stderr_is_journal();
+  if (std::FILE* old = std::exchange(state().output, output); old != stderr) std::fclose(old);
+  return {};
 }
 
 std::string timestamp() {
@@ -217,12 +201,9 @@ void log_line(LogLevel level, std::string_view message, std::initializer_list<Lo
   if (level < log_level() || level >= LogLevel::kOff) return;
   std::string line = formatted_line(level, message, fields);
   if (state().to_journal) line.insert(0, kPriorities[static_cast<size_t>(level)]);
-  std::shared_ptr<spdlog::logger> logger;
-  {
-    std::lock_guard lock(state().mutex);
-    logger = state().logger;
-  }
-  logger->log(spdlog::level::info, spdlog::string_view_t(line));
+  line += '\n';
+  std::lock_guard lock(state().mutex);
+  std::fwrite(line.data(), 1, line.size(), state().output);
 }
 
 }  // namespace holdfast

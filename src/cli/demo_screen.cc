@@ -19,15 +19,6 @@ std::string_view environment_value(const char* name) {
   return value == nullptr ? "" : value;
 }
 
-bool locale_is_utf8() {
-  for (const char* name : {"LC_ALL", "LC_CTYPE", "LANG"}) {
-    const std::string_view locale = environment_value(name);
-    if (locale.empty()) continue;
-    return locale.find("UTF") != locale.npos || locale.find("utf") != locale.npos;
-  }
-  return false;
-}
-
 std::string with_commas(uint64_t number) {
   std::string text = std::to_string(number);
   for (size_t end = text.size(); end > 3; end -= 3) text.insert(end - 3, ",");
@@ -35,9 +26,9 @@ std::string with_commas(uint64_t number) {
 }
 
 // `height`: 0 to 7.
-std::string_view chart_bar(size_t height, bool unicode) {
+std::string_view chart_bar(size_t height) {
   constexpr std::string_view kBlocks[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
-  return unicode ? kBlocks[height] : std::string_view("_.-=+*##").substr(height, 1);
+  return kBlocks[height];
 }
 
 }  // namespace
@@ -45,7 +36,6 @@ std::string_view chart_bar(size_t height, bool unicode) {
 DemoScreen::DemoScreen()
     : terminal_(::isatty(STDOUT_FILENO) != 0 && environment_value("TERM") != "dumb"),
       colours_(terminal_ && environment_value("NO_COLOR").empty()),
-      unicode_(terminal_ && locale_is_utf8()),
       began_ns_(RealClock().mono_ns()) {
   print(paint(kStyleBold, "Holdfast demo: does an OK survive kill -9?") + "\n");
 }
@@ -68,7 +58,7 @@ void DemoScreen::step(Mood mood, std::string_view text) {
   if (mood == kBad && !columns_.empty()) alarm_column_ = columns_.size() - 1;
   const std::string time = fmt::format("{:5.1f} s", static_cast<double>(elapsed_ms()) / 1000);
   print(fmt::format("{} {} {}", paint(kStyleFaint, time),
-                    paint(kMoodStyles[mood], unicode_ ? kSymbols[mood] : kLetters[mood]),
+                    paint(kMoodStyles[mood], terminal_ ? kSymbols[mood] : kLetters[mood]),
                     mood == kBad ? paint(kMoodStyles[mood], text) : std::string(text)));
 }
 
@@ -101,8 +91,7 @@ void DemoScreen::show_writes(uint64_t acknowledged) {
   std::string chart;
   for (size_t i = first; i < column; ++i) {
     const bool alarm = i >= alarm_column_ && i - alarm_column_ < 2;
-    chart +=
-        paint(kMoodStyles[alarm ? kBad : kGood], chart_bar(columns_[i] * 7 / highest, unicode_));
+    chart += paint(kMoodStyles[alarm ? kBad : kGood], chart_bar(columns_[i] * 7 / highest));
   }
   chart += paint(kStyleFaint, std::string(first + kChartColumns - column, '.'));
   show_progress(chart, with_commas(acknowledged) + " acknowledged");
@@ -112,7 +101,7 @@ void DemoScreen::show_reads(uint64_t done, uint64_t total) {
   if (!progress_is_due()) return;
   const size_t filled = done * kChartColumns / total;
   std::string bar;
-  for (size_t i = 0; i < filled; ++i) bar += chart_bar(7, unicode_);
+  for (size_t i = 0; i < filled; ++i) bar += chart_bar(7);
   show_progress(
       paint(kStyleLink, bar) + paint(kStyleFaint, std::string(kChartColumns - filled, '.')),
       with_commas(done) + " read back");

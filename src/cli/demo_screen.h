@@ -33,7 +33,7 @@ class DemoScreen {
   bool progress_is_due();
   void show_progress(const std::string& chart, const std::string& text);
 
-  const bool terminal_, colours_, unicode_;
+  const bool terminal_, colours_;
   const int64_t began_ns_;
   int64_t shown_ms_ = 0;  // when the progress line was last drawn
   int64_t writes_began_ms_ = 0, column_ms_ = 1;

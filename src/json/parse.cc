@@ -248,9 +248,6 @@ class Normalizer {
 
 Result<size_t> parse(std::string_view input, std::string* out) {
   if (input.starts_with(kByteOrderMark)) input.remove_prefix(kByteOrderMark.size());
-  if (input.starts_with("\xff\xfe") || input.starts_with("\xfe\xff")) {
-    return Status::invalid("the text is UTF-16: convert it to UTF-8");
-  }
   if (input.size() > kMaxBytes) return Status::invalid("a document may have at most 64 MiB");
   // The buffers take several times the input's size, so only those of small inputs are kept.
   constexpr size_t kKeptFor = 64 << 10;

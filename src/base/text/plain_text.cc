@@ -1,100 +1,28 @@
 // See plain_text.h.
 #include "base/text/plain_text.h"
 
+#include <utf8proc.h>
+
 #include <algorithm>
 #include <array>
-#include <cstdint>
 #include <utility>
 
 namespace holdfast {
-namespace {
 
-constexpr uint32_t kReplacement = 0xfffd;
-
-struct Encoding {
-  std::string_view start;  // of a file; a '?' is any character but 0
-  size_t unit;             // bytes of one
-  bool big_endian;
-  size_t mark;  // bytes of the byte-order mark
-};
-
-// The longer starts first: that of UTF-16 begins that of UTF-32.
-constexpr std::array<Encoding, 9> kEncodings = {{{{"\xff\xfe\0\0", 4}, 4, false, 4},
-                                                 {{"\0\0\xfe\xff", 4}, 4, true, 4},
-                                                 {{"?\0\0\0", 4}, 4, false, 0},
-                                                 {{"\0\0\0?", 4}, 4, true, 0},
-                                                 {{"\xff\xfe", 2}, 2, false, 2},
-                                                 {{"\xfe\xff", 2}, 2, true, 2},
-                                                 {{"?\0", 2}, 2, false, 0},
-                                                 {{"\0?", 2}, 2, true, 0},
-                                                 {{"\xef\xbb\xbf", 3}, 1, false, 3}}};
-
-bool starts_like(std::string_view text, std::string_view start) {
-  return text.size() >= start.size() &&
-         std::equal(start.begin(), start.end(), text.begin(),
-                    [](char a, char b) { return a == '?' ? b != 0 : a == b; });
-}
-
-void append_utf8(uint32_t c, std::string* out) {
-  const auto more = [c](int shift) { return static_cast<char>(0x80 | ((c >> shift) & 0x3f)); };
-  if (c > 0x10ffff || (c >= 0xd800 && c < 0xe000)) return append_utf8(kReplacement, out);
-  if (c < 0x80) {
-    out->push_back(static_cast<char>(c));
-  } else if (c < 0x800) {
-    out->append({static_cast<char>(0xc0 | (c >> 6)), more(0)});
-  } else if (c < 0x10000) {
-    out->append({static_cast<char>(0xe0 | (c >> 12)), more(6), more(0)});
-  } else {
-    out->append({static_cast<char>(0xf0 | (c >> 18)), more(12), more(6), more(0)});
+Status check_text(std::string_view file, std::string_view name) {
+  if (!file.contains('\0') && !file.starts_with("\xff\xfe") && !file.starts_with("\xfe\xff")) {
+    return {};
   }
+  return Status::invalid(std::string(name) + " is in UTF-16, or is not text: save it in UTF-8");
 }
-
-std::string to_utf8(std::string_view text, const Encoding& encoding) {
-  std::string out;
-  uint32_t high = 0;  // the first half of a character above U+FFFF
-  for (size_t at = 0; at + encoding.unit <= text.size(); at += encoding.unit) {
-    uint32_t c = 0;
-    for (size_t i = 0; i < encoding.unit; ++i) {
-      const size_t byte = encoding.big_endian ? i : encoding.unit - 1 - i;
-      c = (c << 8) | static_cast<uint8_t>(text[at + byte]);
-    }
-    const bool low = encoding.unit == 2 && c >= 0xdc00 && c < 0xe000;
-    if (high != 0 && low) {
-      append_utf8(0x10000 + ((high - 0xd800) << 10) + (c - 0xdc00), &out);
-      high = 0;
-      continue;
-    }
-    if (high != 0) append_utf8(kReplacement, &out);
-    high = encoding.unit == 2 && c >= 0xd800 && c < 0xdc00 ? c : 0;
-    if (high == 0) append_utf8(c, &out);
-  }
-  if (high != 0 || text.size() % encoding.unit != 0) append_utf8(kReplacement, &out);
-  return out;
-}
-
-void end_lines_in_lf(std::string* text) {
-  size_t end = 0;
-  for (size_t i = 0; i < text->size(); ++i) {
-    const char c = (*text)[i];
-    if (c == '\r' && i + 1 < text->size() && (*text)[i + 1] == '\n') continue;
-    (*text)[end++] = c == '\r' ? '\n' : c;
-  }
-  text->resize(end);
-}
-
-}  // namespace
 
 std::string plain_text(std::string_view file) {
-  const auto found = std::ranges::find_if(
-      kEncodings, [file](const Encoding& each) { return starts_like(file, each.start); });
+  constexpr std::string_view kMark = "\xef\xbb\xbf";
+  if (file.starts_with(kMark)) file.remove_prefix(kMark.size());
   std::string text;
-  if (found == kEncodings.end()) {
-    text = file;
-  } else {
-    const std::string_view rest = file.substr(found->mark);
-    text = found->unit == 1 ? std::string(rest) : to_utf8(rest, *found);
+  for (size_t i = 0; i < file.size(); ++i) {
+    if (!file.substr(i).starts_with("\r\n")) text += file[i] == '\r' ? '\n' : file[i];
   }
-  end_lines_in_lf(&text);
   return text;
 }
 
@@ -119,19 +47,9 @@ bool equals_ignoring_case(std::string_view a, std::string_view b) {
 }
 
 size_t utf8_length(std::string_view text) {
-  const auto byte = [text](size_t i) { return static_cast<unsigned char>(text[i]); };
-  const unsigned char lead = byte(0);
-  if (lead < 0x80) return 1;
-  const size_t length = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < length) return 0;
-  for (size_t i = 1; i < length; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  }
-  if (lead == 0xe0 && byte(1) < 0xa0) return 0;
-  if (lead == 0xed && byte(1) > 0x9f) return 0;
-  if (lead == 0xf0 && byte(1) < 0x90) return 0;
-  if (lead == 0xf4 && byte(1) > 0x8f) return 0;
-  return length;
+  utf8proc_int32_t character = 0;
+  const auto* bytes = reinterpret_cast<const utf8proc_uint8_t*>(text.data());
+  return std::max<utf8proc_ssize_t>(utf8proc_iterate(bytes, std::ssize(text), &character), 0);
 }
 
 bool is_utf8(std::string_view text) {

@@ -1,5 +1,5 @@
-// Text files as people save them: any Unicode encoding, any line ends. Who reads a file that people
-// write begins here.
+// Text files as people save them: in UTF-8, with or without a byte-order mark, and with any line
+// ends. Whatever reads a file that people write begins here.
 #pragma once
 
 #include <cstddef>
@@ -7,11 +7,14 @@
 #include <string_view>
 #include <vector>
 
+#include "base/status.h"
+
 namespace holdfast {
 
-// The text in UTF-8, its lines ending in \n, without a byte-order mark. The mark tells the
-// encoding; without one the first character does, if it is ASCII. Bytes that are no UTF-8 stay as
-// they are: nothing tells which code page they are of.
+// Refuses a file that would be misread as text. Bytes that are merely not UTF-8 pass, because
+// Redis's own files are bytes. `name` stands for the file in the error.
+Status check_text(std::string_view file, std::string_view name);
+// Returns the text without a byte-order mark, and with lines that end in \n.
 std::string plain_text(std::string_view file);
 
 // Without the ends of the lines; what follows the last one is a line if it is not empty.

@@ -50,9 +50,7 @@ LineEditor::LineEditor(std::string history_file, Hooks hooks)
       complaints_(::fmemopen(nullptr, BUFSIZ, "w")),
       history_(history_init()) {
   constexpr int kHistoryLines = 1000;
-  // Containers often name no locale, though their terminals speak UTF-8.
-  std::setlocale(LC_CTYPE, "");
-  if (MB_CUR_MAX == 1) std::setlocale(LC_CTYPE, "C.UTF-8");
+  std::setlocale(LC_CTYPE, "C.UTF-8");
   std::setvbuf(stdin, nullptr, _IONBF, 0);  // poll() would not see what is in a buffer
   HistEvent event;
   history(history_, &event, H_SETSIZE, kHistoryLines);
@@ -108,8 +106,7 @@ Result<std::string> LineEditor::read(const std::string& prompt) {
   }
   if (dropped_bytes_) {
     return Status::invalid(
-        "the line has characters that this machine's locale lacks; write their bytes in double "
-        "quotes, as in \"caf\\xc3\\xa9\"");
+        "the line is not in UTF-8; write its bytes in double quotes, as in \"caf\\xe9\"");
   }
   std::string text = line;
   if (text.ends_with('\n')) text.pop_back();

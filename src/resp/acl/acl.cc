@@ -163,6 +163,7 @@ std::string Acl::why_not_saved() const {
 
 std::string Acl::load(std::string_view text, std::string_view file, const OnLeave& on_leave,
                       const OnChange& on_change, const SharedState::Entries& winners) {
+  if (const Status is_text = check_text(text, file); !is_text.ok()) return is_text.message();
   Users users;
   std::string errors;
   size_t number = 0;

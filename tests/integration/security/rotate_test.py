@@ -319,6 +319,8 @@ def test_the_new_password_is_never_lost():
         rotate("--revoke", "--save", "elsewhere")
 
         (where / "typed").write_bytes("\ufeffthird wörd\r\n".encode("utf-16-le"))
+        check("save it in UTF-8" in rotate("--password-file", "typed", status=64), "UTF-16")
+        (where / "typed").write_bytes("\ufeffthird wörd\r\n".encode())
         said = rotate("--password-file", "typed")
         subprocess.run(["sh", "-ec", commands_in(said).replace("holdfast", str(BINARY), 1)],
                        cwd=where, env=os.environ | {"HOLDFAST_PASSWORD": "admin"}, check=True)

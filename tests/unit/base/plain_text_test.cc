@@ -21,21 +21,16 @@ std::string wide(std::u32string_view text, size_t unit, bool big_endian) {
 
 }  // namespace
 
-TEST_CASE("plain text: UTF-16 and UTF-32, with and without a mark") {
-  constexpr std::u32string_view kText = U"a: \u00fc\u20ac\r\n";
-  const std::string utf8 = "a: \xc3\xbc\xe2\x82\xac\n";
+TEST_CASE("plain text: UTF-16 and UTF-32 are refused, with and without a mark") {
   for (const size_t unit : {2, 4}) {
     for (const bool big_endian : {false, true}) {
-      CHECK(plain_text(wide(kText, unit, big_endian)) == utf8);
-      CHECK(plain_text(wide(U"\ufeff", unit, big_endian) + wide(kText, unit, big_endian)) == utf8);
+      for (const std::u32string_view text : {U"a: \u00fc\r\n", U"\ufeff\u20ac\u20ac"}) {
+        CHECK(check_text(wide(text, unit, big_endian), "x.yaml").message() ==
+              "x.yaml is in UTF-16, or is not text: save it in UTF-8");
+      }
     }
   }
-  const std::string smile = wide(U"x", 2, false) + std::string("\x3d\xd8\x0a\xde", 4);
-  CHECK(plain_text(smile) == "x\xf0\x9f\x98\x8a");
-  for (const std::string_view half : {std::string_view("\x3d\xd8", 2),
-                                      std::string_view("\x0a\xde", 2), std::string_view("z", 1)}) {
-    CHECK(plain_text("x" + std::string(1, '\0') + std::string(half)) == "x\xef\xbf\xbd");
-  }
+  CHECK(check_text("f\xfcr\n", "redis.conf").ok());
 }
 
 TEST_CASE("plain text: line ends of all systems, and bytes of no encoding") {
@@ -44,7 +39,9 @@ TEST_CASE("plain text: line ends of all systems, and bytes of no encoding") {
                    "a\r\nb\rc\n\rd\r") == "a\nb\nc\n\nd\n");
   CHECK(plain_text("f\xfcr\n") == "f\xfcr\n");
   CHECK(!is_utf8("f\xfcr"));
-  CHECK(!is_utf8("\xc3"));
+  for (const char* wrong : {"\xc3", "\xc0\xaf", "\xed\xa0\x80", "\xf4\x90\x80\x80"}) {
+    CHECK(!is_utf8(wrong));
+  }
   CHECK(is_utf8("f\xc3\xbcr"));
 }
 

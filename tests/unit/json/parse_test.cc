@@ -28,7 +28,7 @@ TEST_CASE("json: white space and a byte order mark go") {
   CHECK(normal("\xef\xbb\xbf {\r\n\t\"a\" : [ 1 , true , null ] , \"b\" : { } }\n") ==
         R"({"a":[1,true,null],"b":{}})");
   CHECK(normal(" \"a b \" ") == "\"a b \"");
-  CHECK(normal("\xff\xfe{\0}\0"s) == "the text is UTF-16: convert it to UTF-8");
+  CHECK(normal("\xff\xfe{\0}\0"s) == "the text is not UTF-8, at line 1 column 1");
 }
 
 TEST_CASE("json: each character has one way to be written") {

@@ -315,11 +315,6 @@ TEST_CASE("config: as editors save it") {
   CHECK(same(wanted, good("\xef\xbb\xbf# mine\r\nresp:\r\n  port: 7000\r\n  password: \xc3\xbc")));
   CHECK(same(wanted, good("resp:\n\tport: 7000\n\tpassword: \xc3\xbc\n")));
   CHECK(same(wanted, good("RESP:\n  Port: 7000\n  PASSWORD: \xc3\xbc\n")));
-  std::string utf16;
-  for (const char c : std::string_view("resp.port: 7000\nresp.password: ")) utf16.append({c, '\0'});
-  utf16.append("\xfc\0\n\0", 4);
-  CHECK(same(wanted, good(utf16)));
-  CHECK(same(wanted, good("\xff\xfe" + utf16)));
   CHECK(errors("resp:\n  port: 1\n  \tbind: x\n") ==
         "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
   CHECK(errors("resp:\n  port: 1\n\tpassword: \"x\"\n") ==
