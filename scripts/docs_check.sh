@@ -120,7 +120,7 @@ make_machine() {  # make_machine SCRATCH
   chmod 1777 "$1/tmp"
   cp packaging/holdfast.yaml "$1/etc/holdfast/"
   cp -r conf "$1/doc/holdfast/"
-  cp -r "$0" Makefile conf "$1/commands" "$home/"
+  cp -r "$0" Makefile make conf "$1/commands" "$home/"
   cp scripts/cluster.sh "$home/bin/holdfast-cluster"
   cp -L "${HOLDFAST:-build/holdfast}" "$home/bin/holdfast"
   cp tests/machines/systemctl "$home/bin/"
