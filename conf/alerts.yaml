@@ -216,3 +216,24 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} has had no backup for more than 26 hours"
           description: "Run holdfast backup, and find out why its schedule has failed."
+
+      # This rule takes every problem that no other alert tells of, so it must stay the last. A
+      # process with a critical alert is being looked at already, and so are unserved slots.
+      - alert: HoldfastProblem
+        expr: >-
+          holdfast_problem == 1
+          unless on (job, instance, name)
+          ALERTS{alertname=~"Holdfast.+", alertname!="HoldfastProblem", alertstate="firing"}
+          unless on (job, instance)
+          ALERTS{alertname=~"Holdfast.+", alertname!="HoldfastProblem", alertstate="firing",
+                 severity="critical"}
+          unless (holdfast_problem{name=~"waits|no slots|shard [0-9]+(: lost)?"}
+                  and on (job) ALERTS{alertname="HoldfastSlotsNotServed", alertstate="firing"})
+        for: 5m
+        labels:
+          severity: >-
+            {{ if match "lost-writes|forked|log-full" $labels.name }}critical
+            {{- else }}warning{{ end }}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem: {{ $labels.name }}"
+          description: "holdfast status describes it, and says what to do."

@@ -15,7 +15,8 @@ from fixtures.backups import Following, holdfast
 from fixtures.certificates import Authority
 from fixtures.cluster import Cluster
 from fixtures.file_systems import small_tmpfs
-from fixtures.harness import ROOT, Client, Skipped, base_port, check, check_equal, main, wait_for
+from fixtures.harness import (ROOT, Client, Server, Skipped, base_port, check, check_equal, main,
+                              wait_for)
 from fixtures.http_port import samples, served
 from fixtures.machines import machine
 from fixtures.stalled_threads import StalledThreads
@@ -73,10 +74,11 @@ def firing(series, before=None, steps=25, minutes=1):
 
 
 def fires(alerts, *ports, before=None):
+    """The rule for all other problems must not tell of the same fault again."""
     def look():
         time.sleep(0.3)  # Each look starts a program, which takes time from the servers.
         found = firing(scrape(*ports), before)
-        check(set(alerts.split()) <= found, found)
+        check(found & {"Problem", *alerts.split()} == set(alerts.split()), found)
         return True
     wait_for(alerts, look, 90)
 
@@ -124,6 +126,15 @@ def test_tools_stop_at_a_server_of_several_processes(tmp_path):
         c("NOTICE", "SET", "import", "dump.rdb", "db1", 0, 0)  # An import that fails says this.
         fires("BackupStopped WorkUnfinished", port)
         server.stop()
+
+
+def test_a_standby_has_lost_its_source():
+    with Server(SMALL) as source, served(SMALL) as (standby, port), standby.client() as c:
+        c("REPLICAOF", "127.0.0.1", source.port)
+        wait_for("the copy", lambda: b"master_link_status:up" in c("INFO", "replication"))
+        wait_for("silence", lambda: firing(scrape(port)) <= {"DeviceFillsUp"})
+        source.kill()
+        fires("Problem", port)
 
 
 def test_the_last_backup_is_old(tmp_path):

@@ -156,6 +156,7 @@ ALARMS = {
     "HoldfastCertificateRefused": {'holdfast_problem{name="tls-files"}': "1x30"},
     "HoldfastBackupStopped": {BACKUP % (1, "continuous"): "0x3", **SHARD},  # then a restart
     "HoldfastBackupOld": {BACKUP % (1, "single"): "100000+60x30", **SHARD},
+    "HoldfastProblem": {'holdfast_problem{name="lost-writes"}': "1x30"},
     None: {'up{job="holdfast"}': "1x30", "holdfast_ready": "1x30",
            "redis_cluster_slots_fail": "0x30", "redis_cluster_slots_assigned": "16384x30",
            "holdfast_device_free_bytes": "50x30", "holdfast_device_bytes": "100x30",
@@ -184,6 +185,12 @@ def test_alarms():
                   {"labels": f'{{alertname="{alarm}"}}', "value": 1}] if alarm else []}]}
              for alarm, given in [*ALARMS.items(), ("HoldfastBackupStopped", SILENT_BACKUP),
                                   (None, DISMISSED_BACKUP)]]
+    tests += [{"interval": "1m",
+               "input_series": [{"series": f'holdfast_problem{{name="{name}"}}', "values": "1x30"}],
+               "promql_expr_test": [{"expr": "count by (severity) (ALERTS)", "eval_time": "25m",
+                                     "exp_samples": [{"labels": f'{{severity="{severity}"}}',
+                                                      "value": 1}]}]}
+              for name, severity in (("lost-writes", "critical"), ("clock-wrong", "warning"))]
     with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
         json.dump({"rule_files": [str(ALERTS)], "evaluation_interval": "1m", "tests": tests}, file)
         file.flush()
