@@ -23,11 +23,11 @@ OCI = "application/vnd.oci.image."
 SECOND = 10**9
 
 # The data directory is the program's default, ./data. Clients and probes come from outside of the
-# container; the server refuses such clients until it has a password.
+# container; the server refuses such clients until it has a password. No variable here may set an
+# option, because it would override the user's file.
 SETTINGS = {
     "Entrypoint": ["holdfast"],
-    "Env": ["PATH=/usr/bin", "HOLDFAST_RESP_BIND=* -::*", "HOLDFAST_HTTP_BIND=* -::*",
-            "HOLDFAST_MEMORY_LIMIT=50%"],
+    "Env": ["PATH=/usr/bin", "HOLDFAST_DEFAULT_BIND=* -::*"],
     "User": "999:999",
     "WorkingDir": "/",
     "Volumes": {"/data": {}},

@@ -276,8 +276,7 @@ def test_image_holds_ten_times_its_memory():
                 check_equal(set(client.pipeline(sets)), {"OK"}, f"keys from {first}")
             check_values(client, 1)
             status = pathlib.Path(f"/proc/{podman('inspect', '-f{{.State.Pid}}', 'server')}/status")
-            print("        memory.limit", info(client)["maxmemory"],
-                  *(line for line in status.read_text().splitlines() if "VmHWM" in line))
+            print("       ", *(line for line in status.read_text().splitlines() if "VmHWM" in line))
         stop_container(podman)
         podman("start", "server")
         wait_for("healthy again", lambda: podman("healthcheck", "run", "server") == "", 120)

@@ -103,5 +103,7 @@ bool is_redis_conf(std::string_view text);
 void read_redis_config(std::string_view text, const std::string& name, ConfigDraft* draft);
 void read_yaml_config(std::string_view text, ConfigDraft* draft);
 void read_environment(const Environment& environment, ConfigDraft* draft);
+// HOLDFAST_DEFAULT_BIND, which the images set, gives the addresses that no other source has given.
+void apply_default_bind(const Environment& environment, ConfigDraft* draft);
 
 }  // namespace holdfast

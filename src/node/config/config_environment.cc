@@ -9,6 +9,7 @@
 #include <cctype>
 #include <cstdlib>
 
+#include "base/net/net.h"
 #include "node/config/config_draft.h"
 #include "node/config/typed.h"
 
@@ -17,6 +18,7 @@ namespace {
 
 constexpr std::string_view kPrefix = "HOLDFAST_";
 constexpr std::string_view kFileSuffix = "_FILE";
+constexpr const char* kDefaultBind = "HOLDFAST_DEFAULT_BIND";
 
 // Whether `name` sets `option`, directly or by naming a file.
 bool sets(std::string_view name, const OptionSpec& option) {
@@ -91,6 +93,7 @@ Environment holdfast_variables() {
 }
 
 void unset_option_variables() {
+  ::unsetenv(kDefaultBind);
   for (const OptionSpec& option : option_table()) {
     const std::string variable = variable_of(option.name);
     ::unsetenv(variable.c_str());
@@ -126,6 +129,20 @@ void read_environment(const Environment& environment, ConfigDraft* draft) {
                               : draft->set_from_file(option, value, name);
     if (!status.ok()) draft->error(name + ": " + status.message());
   }
+}
+
+void apply_default_bind(const Environment& environment, ConfigDraft* draft) {
+  const auto given = environment.find(kDefaultBind);
+  if (given == environment.end() || given->second.empty()) return;
+  const auto apply_to = [&](std::string_view name) {
+    // An option's variable that is empty asks for the program's own default.
+    if (draft->is_set(name) || environment.contains(variable_of(name))) return;
+    const Status status = draft->set_external(*own_option(name), given->second, given->first);
+    if (!status.ok()) draft->error(given->first + ": " + status.message());
+  };
+  apply_to("resp.bind");
+  // The dashboard admits whom the data port admits, so it must not be open to more networks.
+  if (std::ranges::any_of(draft->options().resp_bind, listens_everywhere)) apply_to("http.bind");
 }
 
 }  // namespace holdfast

@@ -1,18 +1,21 @@
 """What `holdfast check` and the log say about settings that are wrong or probably not meant."""
+import os
 import pathlib
+import runpy
 import subprocess
 import tempfile
 
-from fixtures.harness import BINARY, Server, check, check_equal, main
+from fixtures.harness import BINARY, ROOT, Server, check, check_equal, main
 
 
-def checked(text, *sets):
+def checked(text, *sets, env=None):
     """Runs `holdfast check` on a file with this text, or without a file if it is None."""
     with tempfile.NamedTemporaryFile("w") as file:
         file.write(text or "")
         file.flush()
         return subprocess.run([BINARY, "check", *([] if text is None else [file.name]),
-                               *(f"--set={each}" for each in sets)], capture_output=True, text=True)
+                               *(f"--set={each}" for each in sets)], capture_output=True, text=True,
+                              env=os.environ | (env or {}))
 
 
 def warnings(text, *sets):
@@ -73,6 +76,25 @@ def test_one_port_for_two_services_is_refused():
 def test_a_size_may_have_a_fraction():
     check("memory.limit: 1610612736 " in checked("memory.limit: 1.5 GB\n").stdout, "1.5 GB")
     check("is not a size" in refusal("memory.limit: 1.5\n"), "a fraction of a byte")
+
+
+def test_the_image_overrides_nothing_that_a_file_says():
+    image = dict(each.split("=", 1) for each in
+                 runpy.run_path(ROOT / "scripts/image.py")["SETTINGS"]["Env"])
+
+    def settings(text, **env):
+        lines = checked(text, env=image | env).stdout.splitlines()
+        said = dict(line.split("#")[0].strip().split(": ") for line in lines
+                    if line.startswith(("resp.bind:", "http.bind:", "memory.limit:")))
+        return [said["resp.bind"], said["http.bind"], said["memory.limit"]]
+
+    everywhere, local = '["*", "-::*"]', "[127.0.0.1]"
+    check_equal(settings("bind 127.0.0.1\nprotected-mode no\nmaxmemory 9000000\n"),
+                [local, local, "9000000"])
+    check_equal(settings("maxmemory-policy allkeys-lru\n"), [everywhere, everywhere, "0"])
+    check_equal(settings("http.bind: 127.0.0.1\n"), [everywhere, local, "0"])
+    check_equal(settings(None), [everywhere, everywhere, "0"])
+    check_equal(settings("resp.port: 7000\n", HOLDFAST_RESP_BIND=""), [local, local, "0"])
 
 
 def test_rewrite_blames_a_value_that_yaml_cannot_hold():

@@ -107,7 +107,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{/*
 (list ROOT COMPONENT): the options of a `data` or `coordinator` pod, in JSON. They become arguments,
-because those win over the image's environment, and because a change then restarts the pods.
+because a change then restarts the pods.
 */}}
 {{- define "holdfast.options" -}}
 {{- $root := first . }}
