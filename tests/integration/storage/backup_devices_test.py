@@ -66,7 +66,7 @@ def test_a_file_system_passes_its_check(tmp_path):
         check_equal(c("VOLUME", "LIST"), [])
         holdfast("restore", backup, "--port", target.port, "--devices")
         check_equal(c("VOLUME", "LIST")[0][3], 8 << 30)
-        c("VOLUME", "RESIZE", "disk", "32mb")
+        c("VOLUME", "RESIZE", "disk", "32mb", "SHRINK")
         run("nbdcopy", target.uri("disk"), tmp_path / "back")
     run("e2fsck", "-f", "-n", tmp_path / "back")
     check(image.read_bytes() == (tmp_path / "back").read_bytes(), "another file system")

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import ReplyError, check, check_equal, free_ports, main, wait_for
+from fixtures.harness import ReplyError, Server, check, check_equal, free_ports, main, wait_for
 from fixtures.shapes import Shape
 from volume_test import Nbd, keep_a_database
 from wal_test import append, everything, fields
@@ -292,6 +292,24 @@ def test_a_gateway_stops_reading_trims_that_are_not_answered():
         client.sock.settimeout(60)
         for _ in range(17_001):
             check_equal(client.answer()[0], 0)
+
+
+def test_a_volume_shrinks_only_when_told_to():
+    def resize_through(c):
+        c("VOLUME", "CREATE", "disk", "20gb")
+        check("add SHRINK" in c.error("VOLUME", "RESIZE", "disk", "20mb"), "a slip of the unit")
+        check("syntax" in c.error("VOLUME", "RESIZE", "disk", "20mb", "GROW"), "another word")
+        check_equal(c("VOLUME", "LIST")[0][3], 20 << 30)
+        for words in ["20gb"], ["21gb"], ["20mb", "shrink"]:
+            check_equal(c("VOLUME", "RESIZE", "disk", *words), "OK")
+        check_equal(c("VOLUME", "LIST")[0][3], 20 << 20)
+
+    with Server() as server, server.client() as c:
+        resize_through(c)
+    with Cluster(gateways=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1") as c:
+            resize_through(c)
 
 
 def test_a_volume_through_failovers():

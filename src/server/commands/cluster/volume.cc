@@ -47,9 +47,24 @@ Volume* own_volume(CommandContext& c, std::string_view name) {
   return own == nullptr ? nullptr : own->find(name);
 }
 
+// False: there is an error.
+bool loses_nothing(CommandContext& c, const DeviceRecord& resized) {
+  std::vector<DeviceRecord> all;
+  if (!list_devices(c, DeviceRecord::kVolume, &all)) return false;
+  const auto now = std::ranges::find(all, resized.name, &DeviceRecord::name);
+  if (now == all.end() || now->bytes <= resized.bytes) return true;
+  return refuse(c, "ERR the volume would shrink from " + std::to_string(now->bytes) + " to " +
+                       std::to_string(resized.bytes) +
+                       " bytes, and lose the data beyond that; add SHRINK if you mean it");
+}
+
+// VOLUME RESIZE name bytes [SHRINK]
 void resize(CommandContext& c) {
   DeviceRecord volume{DeviceRecord::kVolume, std::string(c.args[2])};
+  const bool may_shrink = c.argc() == 5 && c.is(4, "SHRINK");
+  if (c.argc() > 4 && !may_shrink) return c.fail();
   if (!size_argument(c, 3, &volume.bytes)) return;
+  if (!may_shrink && !loses_nothing(c, volume)) return;
   Volume* here = own_volume(c, volume.name);
   if (here != nullptr && volume.bytes > here->bytes()) erase_behind_end(*here, c.now_ms);
   resize_device(c, volume);
@@ -217,9 +232,9 @@ constexpr CommandSpec kVolume[] = {
     device_row("read", -5, kVolumeReads, volume_read, "O(N) where N is the number of bytes",
                "Returns bytes of a volume.", "name offset size [FENCE number]")
         .needing(volume_needs),
-    device_row("resize", 4, kManagesDevices, resize, "O(1)",
+    device_row("resize", -4, kManagesDevices, resize, "O(1)",
                "Changes the size of a volume. NBD clients see the new size when they reconnect.",
-               "name bytes"),
+               "name bytes [SHRINK]"),
     copying_row("restore", -4, kVolumeChanges, volume_restore,
                 "Begins or ends the restore of a volume, for holdfast restore.",
                 "name <STATE | BEGIN fence | END fence>"),
