@@ -21,6 +21,7 @@ from pods import CHART, NAMES, Kube, expand, make_network, render
 LONGEST_PAUSE = 1.0
 TOO_LONG = []  # steps with a longer pause
 SMALL = "settings.engine.wal_bytes=64mb"
+OWN_SECRET = "--set=existingSecret=own"
 
 
 def test_lint_and_types():
@@ -50,8 +51,8 @@ def test_wrong_values_are_refused():
                   "resources.limits.memory=512m", "service.port=0", "tlsSecret=My_Secret",
                   "settings.resp.port=1", "settings.resp.password=x", "settings.requirepass=x",
                   "backup.to=/backup", "backup.keep=1y", "found=once"):
-        done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True,
-                              text=True)
+        done = subprocess.run(["helm", "template", CHART, OWN_SECRET, "--set", wrong],
+                              capture_output=True, text=True)
         name = wrong.split("=")[0].split(".")[-1]
         check(done.returncode != 0 and name in done.stderr, f"{wrong}: {done.stderr}")
 
@@ -94,6 +95,16 @@ def test_the_founding_job_follows_few_values():
     labels = job["spec"]["template"]["metadata"]["labels"]
     for service in (o for o in render("db")[0] if o["kind"] == "Service"):
         check(not service["spec"]["selector"].items() <= labels.items(), service)
+
+
+def test_a_sync_without_the_cluster_makes_no_secret_and_founds_nothing():
+    def kinds(*sets):
+        return {o["kind"] for o in render("db", "existingSecret=own", *sets, chart=CHART)[0]}
+
+    done = subprocess.run(["helm", "template", CHART], capture_output=True, text=True)
+    check(done.returncode != 0 and "existingSecret" in done.stderr, done.stderr)
+    check_equal(kinds() & {"Secret", "Job"}, set())
+    check("Job" in kinds("found=true"), "no job for a first sync that asks for it")
 
 
 def test_the_options_of_init_reach_every_pod_that_needs_them():
@@ -146,7 +157,7 @@ def test_own_affinity_is_kept():
 
 def test_pods_wait_out_min_ready_seconds_where_the_controller_does_not():
     for version, seconds in ("1.33.4", 30), ("1.34.0", 5):
-        text = run("helm", "template", CHART, "--kube-version", version)
+        text = run("helm", "template", CHART, OWN_SECRET, "--kube-version", version)
         check_equal(re.findall(r"(?:sleep: \{seconds|GracePeriodSeconds): (\d+)", text),
                     [str(seconds + 55), str(seconds)], version)
 

@@ -9,6 +9,7 @@ Waits are shortened: probes run every 50 ms, a dead pod leaves the service at on
 Resource limits and scheduling are not simulated. Runs inside the namespaces of chart.sh.
 """
 import base64
+import functools
 import http.client
 import itertools
 import json
@@ -30,15 +31,25 @@ CHART = ROOT / "packaging/helm/holdfast"
 NAMESPACE = "shop"
 SEARCH = f"{NAMESPACE}.svc.cluster.local"
 BRIDGE = "10.77.0.1"
-IMAGE_ENV = {"PATH": "/bin-of-image", "HOLDFAST_RESP_BIND": "* -::*",
-             "HOLDFAST_HTTP_BIND": "* -::*", "HOLDFAST_MEMORY_LIMIT": "50%"}
+IMAGE_ENV = {"PATH": "/bin-of-image", "HOLDFAST_DEFAULT_BIND": "* -::*"}
 ADDRESSES = (f"10.77.{n // 250}.{n % 250 + 2}" for n in itertools.count())
 NAMES = {}  # what the name server answers
 
 
-def render(release, *sets):
+@functools.cache
+def chart_in_an_empty_cluster():
+    """A copy that takes Helm to have a cluster, in which it finds nothing."""
+    copy = shutil.copytree(CHART, pathlib.Path(tempfile.mkdtemp(), CHART.name))
+    helpers = copy / "templates/_helpers.tpl"
+    text = helpers.read_text()
+    helpers.write_text(re.sub(r'(define "holdfast.canLookUp".*\n).*', r"\1yes", text))
+    return copy
+
+
+def render(release, *sets, chart=None):
     """The objects and the notes of a release."""
-    out = json.loads(run("helm", "install", release, CHART, "--dry-run=client", "-o", "json",
+    chart = chart or chart_in_an_empty_cluster()
+    out = json.loads(run("helm", "install", release, chart, "--dry-run=client", "-o", "json",
                          "-n", NAMESPACE, *(f"--set={each}" for each in sets)))
     texts = [*(hook["manifest"] for hook in out.get("hooks", [])), out["manifest"]]
     return [o for text in texts for o in yaml.safe_load_all(text) if o], out["info"]["notes"]
@@ -229,7 +240,7 @@ class Kube:
 
     def helm(self, release, *sets, named=True):
         """Installs a release, or upgrades it with --reuse-values. `named`: see start().
-        As in a sync by Argo CD, the chart cannot look up what exists."""
+        The chart takes every release for new, so only the first of each job is started."""
         self.values[release] = [*self.values.get(release, []), *sets]
         objects, self.notes[release] = render(release, *self.values[release])
         changed = []

@@ -9,11 +9,11 @@ mode: group
 replicas: 3
 
 # Pods whose volumes are all empty wait, in case the true volumes are missing. So a job lets a new
-# release begin, by running `holdfast found` once. Tools that use `helm template`, such as Argo CD,
-# run the job again if it was deleted, or if its image, secrets or scheduling change. That does
-# nothing unless all volumes are empty just then; to rule it out, set this to false after the first
-# sync. Also set it to false for an image of 0.1 or 0.2 whose tag does not begin with that version.
-found: true
+# release begin, by running `holdfast found` once. Empty: there is a job if Helm sees that the
+# release is new. Tools that use `helm template`, such as Argo CD, cannot see that. There, run the
+# command yourself, or set this to true for the first sync only, because later ones could run the
+# job again. Set it to false for an image of 0.1 or 0.2 whose tag does not begin with that version.
+found:
 
 # Whether the pods and the service have port 26379, which is a Sentinel, and port 6381, which looks
 # like a replica. Empty: a new release has them, and an upgrade changes nothing. Tools that use
@@ -30,7 +30,7 @@ imagePullSecrets: []
 # `http-password` (for the dashboard and Prometheus, which otherwise need `password`).
 # While you change the first two, `previous-password` and `previous-link-secret` have the old ones.
 # Empty: the chart makes one and keeps it. Tools that use `helm template`, such as Argo CD, would
-# make a new one each time, so they need this value.
+# make a new one each time, so the chart refuses them without this value.
 existingSecret: ""
 
 # A secret with tls.crt, tls.key and ca.crt, as cert-manager makes it. The certificate must be valid

@@ -14,6 +14,14 @@ accepted such a service before.
 {{- $name }}
 {{- end }}
 
+{{/*
+This is empty for tools that use `helm template`, such as Argo CD. They see nothing of what exists,
+so every sync looks like a first installation to them.
+*/}}
+{{- define "holdfast.canLookUp" -}}
+{{ if lookup "v1" "Service" .Release.Namespace "" }}yes{{ end }}
+{{- end }}
+
 {{- define "holdfast.secret" -}}
 {{ .Values.existingSecret | default (include "holdfast.name" .) }}
 {{- end }}

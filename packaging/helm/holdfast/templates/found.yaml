@@ -61,8 +61,8 @@ template:
 
 {{- $name := include "holdfast.name" . }}
 {{- $spec := "" }}
-{{- /* With --reuse-values, a release from an older chart lacks the value. */}}
-{{- if ne (toString .Values.found) "false" }}
+{{- /* Unless told otherwise, only a Helm that can tell a new release from an old one founds it. */}}
+{{- if kindIs "bool" .Values.found | ternary .Values.found (include "holdfast.canLookUp" .) }}
   {{- /* Release.IsInstall would miss a subchart that an upgrade switches on. */}}
   {{- $new := not (lookup "v1" "Service" .Release.Namespace (print $name "-pods")) }}
   {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}

@@ -4,6 +4,9 @@ Like the volumes, it outlives the release.
 */}}
 {{- $name := include "holdfast.name" . }}
 {{- if not (or .Values.existingSecret (lookup "v1" "Secret" .Release.Namespace $name)) }}
+{{- if not (include "holdfast.canLookUp" .) }}
+  {{- fail "existingSecret: without access to the cluster, each sync would replace the passwords. Name a secret with the keys password and link-secret; for a running release, name the one that it has. For a trial, use --dry-run=server" }}
+{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
