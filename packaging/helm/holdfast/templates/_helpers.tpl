@@ -14,6 +14,14 @@ accepted such a service before.
 {{- $name }}
 {{- end }}
 
+{{/*
+This is empty for tools that use `helm template`, such as Argo CD. They see nothing of what exists,
+so every sync looks like a first installation to them.
+*/}}
+{{- define "holdfast.canLookUp" -}}
+{{ if lookup "v1" "Service" .Release.Namespace "" }}yes{{ end }}
+{{- end }}
+
 {{- define "holdfast.secret" -}}
 {{ .Values.existingSecret | default (include "holdfast.name" .) }}
 {{- end }}
@@ -107,7 +115,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{/*
 (list ROOT COMPONENT): the options of a `data` or `coordinator` pod, in JSON. They become arguments,
-because those win over the image's environment, and because a change then restarts the pods.
+because a change then restarts the pods.
 */}}
 {{- define "holdfast.options" -}}
 {{- $root := first . }}
