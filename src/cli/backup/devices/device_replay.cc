@@ -169,7 +169,9 @@ Status DeviceReplayer::begin() {
   Status status = state_ == "new" ? Status() : zero(0, size_there_);
   if (status.ok()) status = flush();
   if (!status.ok() || size_there_ == shape_.size) return status;
-  return target_.order("RESIZE", {std::to_string(shape_.size)});
+  DeviceLink::Words size = {std::to_string(shape_.size)};
+  if (shape_.size < size_there_) size.emplace_back("SHRINK");
+  return target_.order("RESIZE", std::move(size));
 }
 
 Status DeviceReplayer::zero(uint64_t offset, uint64_t size) {
