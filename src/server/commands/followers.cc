@@ -24,9 +24,15 @@ namespace {
 
 // --- a copy, and the stream behind it ---
 
-std::string new_stream_id(Random& random) {
+// It begins with the deployment's identity, by which a standby knows its source in a new stream.
+std::string new_stream_id(Server& server) {
   constexpr size_t kDigits = 40;
-  return (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, kDigits);
+  Random& random = server.random();
+  std::string id = hex16(random.next()) + hex16(random.next()) + hex16(random.next());
+  if (const Identity identity = server.hooks().belonging().identity; identity != 0) {
+    id.replace(0, Followed::kDeploymentDigits, hex16(identity));
+  }
+  return id.substr(0, kDigits);
 }
 
 Follower& follower_of(Session& session) {
@@ -60,7 +66,7 @@ void copy_to(CommandContext& c) {
   Follower& follower = follower_of(session_of(c));
   std::vector<Shard*> served = wanted_shards(c);
   c.bind_all(*served.front());
-  follower.copy(std::move(served), new_stream_id(c.server.random()));
+  follower.copy(std::move(served), new_stream_id(c.server));
   c.server.followers().add(session_of(c).follower, c.client.id());
   if (!follower.terms.silent) c.reply.simple("FULLRESYNC " + follower.id() + " 0");
 }
@@ -184,7 +190,7 @@ void take_over(CommandContext& c) {
   c.emit(Effect::remember(nobody.decide()));
   c.server.source().look();
   if (!same) return copy_to(c);  // it was forced to, or this server has more than that
-  const std::string id = new_stream_id(c.server.random());
+  const std::string id = new_stream_id(c.server);
   follower_of(session_of(c)).go_on({&c.shard()}, id, next - 1);
   c.server.followers().add(session_of(c).follower, c.client.id());
   c.reply.simple("CONTINUE " + id);
@@ -196,7 +202,7 @@ void psync(CommandContext& c) {
   if (c.argc() > 3 && c.is(3, "FAILOVER")) return take_over(c);
   Follower& follower = follower_of(session_of(c));
   if (follower.terms.behind) {
-    const std::string id = new_stream_id(c.server.random());
+    const std::string id = new_stream_id(c.server);
     if (!follower.go_on_behind(*wanted_shards(c).front(), id)) return copy_to(c);
     c.server.followers().add(session_of(c).follower, c.client.id());
     return c.reply.simple("CONTINUE " + id);

@@ -219,6 +219,9 @@ constexpr Remedy kRemedies[] = {
     {"source", "each failure takes a full copy",
      "Raise memory.limit, which also ends the wait. If a value cannot be read, check the disk, and "
      "restart this server to get the copy at once."},
+    {"source", "has come back without most of its data",
+     "Send REPLICAOF NO ONE here, and make the source a standby of this server. To take the "
+     "source's data instead, then send REPLICAOF with its address again."},
     {"source", "which this server follows",
      "Check the source and the network; the server reconnects by itself. If the source is gone for "
      "good, REPLICAOF NO ONE makes this server take writes. If it refuses PSYNC, as managed "

@@ -1,6 +1,9 @@
 // See followed.h.
 #include "server/sync/followed.h"
 
+#include <utility>
+
+#include "base/assert.h"
 #include "base/codec.h"
 
 namespace holdfast {
@@ -33,6 +36,10 @@ Followed Followed::read(const Outcomes& outcomes) {
     followed.members = in.sized_bytes();
   }
   if (in.ok() && in.left() > 0) followed.first_copy = in.varint();
+  if (in.ok() && in.left() > 0) {
+    followed.earlier_id = in.sized_bytes();
+    followed.halted = in.fixed<uint8_t>() != 0;
+  }
   if (!in.ok()) {
     followed = {};
     followed.decision = decided.number;
@@ -48,6 +55,17 @@ Followed Followed::read(const Outcomes& outcomes) {
     followed.db = db;
   }
   return followed;
+}
+
+bool Followed::came_from_other_than(std::string_view stream_id) const {
+  const std::string_view own = master_id.empty() ? earlier_id : master_id;
+  return !own.empty() && !stream_id.starts_with(own.substr(0, kDeploymentDigits));
+}
+
+void Followed::leave_stream() {
+  HF_ASSERT(!partial());
+  if (!master_id.empty()) earlier_id = std::exchange(master_id, {});
+  offset = 0;
 }
 
 Seq Followed::decided_at(const Outcomes& outcomes) const {
@@ -66,7 +84,9 @@ std::string Followed::decide() {
   put_fixed(text, static_cast<uint8_t>(takes_over ? 1 : 0));
   put_fixed(text, static_cast<uint8_t>(replaces_data ? 1 : 0));
   put_bytes(text, members);
-  if (first_copy != 0) put_varint(text, first_copy);
+  put_varint(text, first_copy);
+  put_bytes(text, earlier_id);
+  put_fixed(text, static_cast<uint8_t>(halted ? 1 : 0));
   return remembered(kDecisions, ++decision, text);
 }
 

@@ -30,12 +30,21 @@ struct Followed {
   // While it is partial: IncomingCopy::name_of() the copy that made it so; 0: not known. Any other
   // copy that a member still has is of an earlier time, or of another source.
   uint64_t first_copy = 0;
-  uint64_t decision = 0;  // its number
+  std::string earlier_id;  // While master_id is empty, this names the stream that the data came by.
+  bool halted = false;     // The source has lost its data, and is asked for nothing more.
+  uint64_t decision = 0;   // its number
 
   static constexpr std::string_view kPartial = "?";
+  // The IDs of all streams of one Holdfast deployment begin with so many equal digits.
+  static constexpr size_t kDeploymentDigits = 16;
 
   bool any() const { return !host.empty(); }
   bool partial() const { return master_id == kPartial; }
+  // Whether the data here came from another source than the one that has this stream. It did not if
+  // nothing has come since REPLICAOF.
+  bool came_from_other_than(std::string_view stream_id) const;
+  // Gives up the place in the source's stream.
+  void leave_stream();
 
   static Followed read(const Outcomes& outcomes);
   // The entry that holds the decision; 0 if that is older than the checkpoint.

@@ -22,12 +22,14 @@ namespace {
 
 using State = SourceStream::State;
 
-bool has_data(const Keyspace& keyspace) {
-  for (DbId db = 0; db < kDbCount; ++db) {
-    if (keyspace.size(db) > 0) return true;
-  }
-  return !keyspace.catalog().libraries().empty() || !keyspace.catalog().indexes().empty();
+// Keys, libraries and indexes.
+uint64_t count_items(const Keyspace& keyspace) {
+  uint64_t items = keyspace.catalog().libraries().size() + keyspace.catalog().indexes().size();
+  for (DbId db = 0; db < kDbCount; ++db) items += keyspace.size(db);
+  return items;
 }
+
+bool has_data(const Keyspace& keyspace) { return count_items(keyspace) > 0; }
 
 std::string followed_address(const Followed& at) {
   return Address::tcp(at.host, at.port).to_string();
@@ -129,6 +131,7 @@ bool RedisSource::refuse_circle() {
 
 void RedisSource::connect() {
   const Followed& at = stream_->at;
+  if (at.halted) return;
   stream_->state = State::kGreets;
   silent_s_ = waited_s_ = 0;
   if (at.partial() && at.first_copy != 0 && incoming_.whole() &&
@@ -159,7 +162,7 @@ void RedisSource::connect() {
                     [&reactor = host_.reactor](Task task) { reactor.post(std::move(task)); }};
   if (conn == nullptr || (!at.partial() && has_data(host_.shards.only()->keyspace()))) {
     terms.incoming = &incoming_;
-    terms.on_received = [this] { set_old_data_aside(); };
+    terms.on_received = [this] { judge_copy(); };
   } else {
     incoming_.remove();  // An older copy must not be taken for the one that comes.
   }
@@ -168,13 +171,35 @@ void RedisSource::connect() {
   if (!watch_) watch();
 }
 
-// The source may have come back empty, so what its copy replaces may be the last of its kind.
+// This waits for another turn, because the connection is being read now.
+void RedisSource::judge_copy() {
+  host_.reactor.post(lifetime_.guard([this, of = client_] {
+    if (client_ != of || client() == nullptr) return;
+    if (refuse_circle()) return client()->close_now("its server has its data from here");
+    if (!halt_if_data_is_lost()) set_old_data_aside();
+  }));
+}
+
+// IDs cannot show a loss by themselves, because a Redis gets a new one at each start. Nor need the
+// copy be empty, because clients write as soon as the source is back. The halt is logged, or the
+// source would be accepted once they have written enough.
+bool RedisSource::halt_if_data_is_lost() {
+  const uint64_t here = count_items(host_.shards.only()->keyspace());
+  const bool lacks_most = 2 * stream_->received_items < here;
+  if (!lacks_most || !stream_->at.came_from_other_than(stream_->received_id)) return false;
+  log_warning("the followed server has lost its data, and is followed no more",
+              {{"keys_there", stream_->received_items}, {"keys_here", here}});
+  client()->close_now("its server has lost its data");
+  if (!may_decide()) return true;  // The next copy is judged again.
+  Followed next = logged();
+  next.halted = true;
+  decide(std::move(next), stream_->at.decision, "replicaof");
+  look();
+  return true;
+}
+
+// What a copy replaces may be the last of its kind.
 void RedisSource::set_old_data_aside() {
-  if (refuse_circle()) {
-    return host_.reactor.post(lifetime_.guard([this] {  // The connection is being read now.
-      if (ClientConn* source = client()) source->close_now("its server has its data from here");
-    }));
-  }
   const auto load = [this](const Status& set_aside) {
     ClientConn* source = client();
     if (source == nullptr) return;
@@ -209,7 +234,7 @@ void RedisSource::tick() {
   host_.reactor.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
   remove_spent_copy();
   if (!follows()) return look();
-  if (asks_behind_ != 0) return;
+  if (asks_behind_ != 0 || stream_->at.halted) return;
   watch();
   look_for_another_member();
   ClientConn* source = client();
@@ -383,7 +408,12 @@ std::vector<Problem> RedisSource::problems() const {
   }
   const Followed& at = stream_->at;
   const std::string whom = followed_address(at);
-  if (failures_.wait_s > 0) {
+  if (at.halted) {
+    found.push_back({"source", whom +
+                                   " has come back without most of its data, so this server "
+                                   "keeps its own and follows it no more. REPLICAOF NO ONE makes "
+                                   "this server take writes"});
+  } else if (failures_.wait_s > 0) {
     found.push_back({"source", fmt::format("{}: no changes arrive until the next one, in {} s",
                                            failures_text(), failures_.wait_s)});
   } else if (syncs()) {
@@ -478,8 +508,7 @@ void RedisSource::referred(Shard& shard, std::string_view primary, std::string_v
   Followed next = stream_->at;
   next.host = target.host;
   next.port = target.port;
-  next.master_id.clear();
-  next.offset = 0;
+  next.leave_stream();
   log_info("following the primary of the source's group",
            {{"host", next.host}, {"port", uint64_t{next.port}}});
   shard.emit(Effect::remember(next.decide()));
@@ -503,8 +532,8 @@ void RedisSource::copy_anew(Shard& shard) {
   failures_.quiet_s = 0;
   if (stream_->at.partial()) return incoming_.remove();
   stream_->behind.clear();
-  stream_->at.master_id.clear();
-  stream_->at.offset = stream_->changed_offset = 0;
+  stream_->at.leave_stream();
+  stream_->changed_offset = 0;
   shard.emit(Effect::remember(stream_->at.decide()));
 }
 

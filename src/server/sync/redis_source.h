@@ -5,8 +5,9 @@
 // expired is absent to them, and erased when the source says so.
 //
 // A new copy replaces data only when it is whole (IncomingCopy), and when that data has been set
-// aside. If the source is a member of a group and is lost, another member is followed. A member
-// that is not the primary refers this server to the one that is, because only that can hand over.
+// aside. A source that has come back without most of the data is followed no more. If the source is
+// a member of a group and is lost, another member is followed. A member that is not the primary
+// refers this server to the one that is, because only that can hand over.
 //
 // Threads: the reactor's. Outlives the server's sessions.
 #pragma once
@@ -141,6 +142,8 @@ class RedisSource {
   void decide(Followed whom, uint64_t last, std::string_view what);
   bool refuse_circle();
   void connect();
+  void judge_copy();
+  bool halt_if_data_is_lost();
   void set_old_data_aside();
   void remove_spent_copy();
   Target target_at(const std::string& host, uint16_t port) const;

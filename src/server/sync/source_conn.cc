@@ -284,6 +284,8 @@ void SourceConn::begin_copy(std::string_view reply) {
   phase_ = Phase::kWaitsForCopy;
   if (terms_.incoming != nullptr && !loads_) {
     stream_->state = SourceStream::State::kReceives;
+    stream_->received_id = sync_.master_id();
+    stream_->received_items = 0;
     log_info("receiving a copy of a followed server; the old data stays until it is whole");
     const Status begun = terms_.incoming->begin();
     return begun.ok() ? keep(line) : refuse("its copy cannot be kept: " + begun.message());
@@ -329,6 +331,9 @@ bool SourceConn::take_some() {
       phase_ = Phase::kCompletes;
     } else if (receives()) {
       file_.want(RdbPiece::Wanted::kNothing);  // The copy is only checked now.
+      if (found.value() != RdbFile::Found::kPiece && found.value() != RdbFile::Found::kLastPiece) {
+        ++stream_->received_items;
+      }
     } else if (found.value() == RdbFile::Found::kFunctions) {
       append_command(&made_, {"FUNCTION", "LOAD", "REPLACE", file_.value().payload});
     } else if (found.value() == RdbFile::Found::kIndex) {

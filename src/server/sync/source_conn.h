@@ -70,6 +70,9 @@ struct SourceStream {
   // It was asked to take over from this server, or may have been; it has said no.
   bool asked_to_lead = true, declined = false;
   uint64_t copied = 0;
+  // Of the copy that has been received: its stream, and its keys, libraries and indexes.
+  std::string received_id;
+  uint64_t received_items = 0;
   uint64_t copy_name = 0;  // IncomingCopy::name_of() the copy that is being loaded
   // The entry of the source's log up to which another member has sent everything, as EPOCH:SEQ:CRC.
   // This entry counts only while `at` names no stream.

@@ -7,6 +7,8 @@ import signal
 import subprocess
 import tempfile
 
+import pytest
+
 from fixtures.backups import Following, holdfast, newest_ms, now_ms
 from fixtures.certificates import authority
 from fixtures.cluster import PATIENT, Cluster
@@ -248,6 +250,49 @@ def test_a_load_is_not_finished_with_an_earlier_copy():
             check("LOADING" in ours.error("GET", "later"), "the earlier copy is served")
 
 
+def follow_anew(server, source):
+    with server.client() as c:
+        check_equal(c("REPLICAOF", "NO", "ONE"), "OK")
+    follow(server, source)
+
+
+@pytest.mark.parametrize("config", ["conf/standalone.yaml", "conf/memory.yaml"])
+def test_a_standby_keeps_its_data_when_its_source_has_lost_it(config):
+    port, = free_ports(1)
+    with Server() as standby:
+        with Server(f"resp.port={port}", config=config) as source, source.client() as theirs, \
+                standby.client() as ours:
+            theirs.pipeline([("SET", f"k{i}", i) for i in range(KEYS)])
+            follow(standby, source)
+            wait_for("the copy", lambda: replication(ours)["master_link_status"] == "up")
+            standby.stop()
+        with Server(f"resp.port={port}", config=config) as source, source.client() as theirs:
+            theirs("SET", "new", 1)
+            standby.start()
+            complains(standby, "has come back without most of its data")
+            theirs.pipeline([("SET", f"new{i}", i) for i in range(2 * KEYS)])
+            standby.stop()
+            standby.start()
+            complains(standby, "REPLICAOF NO ONE")
+            takes_over_with(standby, KEYS)
+
+
+def test_a_standby_takes_a_flush_that_it_has_missed():
+    port, = free_ports(1)
+    with Server(f"resp.port={port}") as source, Server() as standby:
+        with source.client() as theirs, standby.client() as ours:
+            theirs("SET", "k", 1)
+            follow(standby, source)
+            wait_for("the copy", lambda: replication(ours)["master_link_status"] == "up")
+            standby.stop()
+            theirs("FLUSHALL")
+        source.stop()
+        source.start()
+        standby.start()
+        with standby.client() as ours:
+            wait_for("the empty copy", lambda: holds(ours, 0))
+
+
 def test_what_an_empty_source_replaces_is_set_aside():
     with redis() as old, Server() as server, server.client() as ours, \
             tempfile.TemporaryDirectory() as home:
@@ -255,6 +300,9 @@ def test_what_an_empty_source_replaces_is_set_aside():
             fill_and_follow(server, theirs)
         old.stop()
         old.start()
+        complains(server, "has come back without most of its data")
+        check_equal(ours("DBSIZE"), KEYS)
+        follow_anew(server, old)
         wait_for("the empty copy", lambda: holds(ours, 0))
         kept, = server.directory.glob("data/set-aside/*")
         check(kept.name in status(server)[1], status(server)[1])
@@ -273,6 +321,7 @@ def test_a_source_that_keeps_crashing_does_not_displace_the_real_data():
             wait_for("the keys", lambda n=keys: holds(ours, n))
             old.stop()
             old.start()
+            follow_anew(server, old)
             wait_for("the empty copy", lambda: holds(ours, 0))
 
         def counts():
