@@ -270,7 +270,7 @@ Result<ExitCode> Restore::copy(const BackupPart& part, const ScratchServer& scra
   import.live.timeout = command_.timeout_s;
   import.replace = command_.replace || command_.exact;
   import.missing = command_.missing;
-  import.replace_libraries = !command_.missing;  // all shards have the same
+  import.replace_libraries = is_export();  // Its target has only those of other shards.
   import.indexes = &part == backup_.parts_with_slots().front();
   import.passed_over = passed_over(target);
   ImportPlace place;

@@ -107,8 +107,7 @@ Status RestorePreview::print(uint64_t target_keys) {
   if (target_keys > named) say("  other keys of the server, which stay: {}", target_keys - named);
   if (!command_.patterns.empty()) return {};
   const RestoreTarget::Definitions& has = target_.definitions();
-  print_definitions("libraries", backup_has_.libraries, has.libraries, !command_.missing,
-                    command_.exact);
+  print_definitions("libraries", backup_has_.libraries, has.libraries, replaces, command_.exact);
   print_definitions("indexes", backup_has_.indexes, has.indexes, replaces, command_.exact);
   print_definitions("feeds", backup_has_.feeds, has.feeds, false, false);
   return {};

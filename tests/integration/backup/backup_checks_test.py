@@ -138,6 +138,20 @@ def test_the_newest_version_of_a_library_is_restored():
         check_equal(theirs("FCALL", "f", 0), 2)
 
 
+def test_a_library_is_replaced_only_on_request():
+    with Server() as server, server.client() as c:
+        restore = ["restore", server.directory / "backup", "--port", server.port]
+        load(c, "library", 1)
+        holdfast("backup", *restore[1:])
+        holdfast(*restore)
+        load(c, "library", 2)
+        check("--replace" in holdfast(*restore, status=1), "no advice")
+        check("0 to replace, 1 to keep" in holdfast(*restore, "--dry-run"), "the dry run")
+        check_equal(c("FCALL", "f", 0), 2)
+        holdfast(*restore, "--replace")
+        check_equal(c("FCALL", "f", 0), 1)
+
+
 def test_a_target_that_would_refuse_keeps_its_data():
     with Server() as server, server.client(timeout=60) as c, \
             Server("engine.type=mem", "durability=none") as other, \
