@@ -113,6 +113,10 @@ Status ArchiveWriter::open(const AskOrigin& ask_origin) {
   if (status.ok() && directory().empty()) status = small_files_.create();
   if (status.ok()) status = reader.unpack_files(disk_, directory(), ArchiveReader::Shared::kNewest);
   if (status.ok()) status = check_origin(disk_, directory(), origin.value(), place_);
+  if (const Result<FoundBackup> before = reader.outline().backup(place_);
+      status.ok() && before.ok() && has_origin(disk_, directory())) {
+    status = check_logs(origin.value(), before.value(), place_);
+  }
   if (status.ok()) status = wait_for_silence(reader);
   if (status.ok()) status = claim(reader);
   if (status.ok()) note_gaps(reader.packs(), last_pack_);

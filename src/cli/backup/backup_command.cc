@@ -85,6 +85,7 @@ class Backup {
   Status begin();
   Status record();
   Result<std::vector<ShardFinder::Found>> find();
+  Status check_fork(const BackupOrigin& origin);
   Status save_shared(const Address& primary);
   Result<Address> primary(ShardId shard);
   Status list_shards();
@@ -256,6 +257,7 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
   if (!origin.ok()) return origin.status();
   const std::string& directory = destination_.directory();
   Status noted = check_origin(disk_, directory, origin.value(), command_.directory);
+  if (noted.ok() && shards_.empty()) noted = check_fork(origin.value());
   if (noted.ok()) noted = note_origin(disk_, directory, origin.value(), clock_.wall_ms());
   if (noted.ok()) noted = save_shared(found.value().front().primary);
   if (noted.ok()) noted = devices_.note(origin.value());
@@ -269,6 +271,16 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
   found_ms_ = asked_ms;
   knows_origin_ = !origin.value().stores.empty();
   return found;
+}
+
+// Later on, each shard's thread hears of a fork when it connects.
+Status Backup::check_fork(const BackupOrigin& origin) {
+  const Result<FoundBackup> before = destination_.find();
+  if (!before.ok()) return {};
+  const Status same = check_logs(origin, before.value(), command_.directory);
+  if (same.code() != Code::kInvalid || has_origin(disk_, destination_.directory())) return same;
+  resumes_ = false;
+  return {};
 }
 
 // An older server shares nothing, so its backup lacks nothing.
@@ -384,6 +396,7 @@ Status Backup::look_at(Pulled& shard) {
   }
   const bool old = clock_.wall_ms() - shard.begun_ms > command_.renew_s * 1000;
   const bool ended = shard.now->ended();
+  if (ended && tells_of_fork(shard.now->problem())) return refusal_of_fork(command_.directory);
   if (ended &&
       (!command_.follow || !shard.now->whole() || shard.now->problem().code() == Code::kDenied)) {
     return as_passing(shard.now->problem());

@@ -16,6 +16,8 @@
 #include "node/info_reply.h"
 #include "options/option_lists.h"
 #include "resp/protocol/parser.h"
+#include "server/sync/follower.h"
+#include "store/effects/entry_text.h"
 #include "store/feed.h"
 
 namespace holdfast {
@@ -152,6 +154,8 @@ Status primary_lost(const Address& primary, const Status& why) {
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
                                 const Credentials& credentials) {
   BackupOrigin origin;
+  origin.shards = shards;
+  origin.credentials = credentials;
   std::set<std::string> stores, besides;
   for (const ShardFinder::Found& shard : shards) {
     const std::string address = shard.primary.to_string();
@@ -203,6 +207,35 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
   return Status::invalid(
       fmt::format("{} has the backup of {}, and {} is another server: name another {}", place,
                   noted.address, origin.address, advice));
+}
+
+bool has_origin(Disk& disk, const std::string& directory) {
+  return disk.exists(directory + std::string(kServerFile));
+}
+
+Status check_logs(const BackupOrigin& origin, const FoundBackup& backup, const std::string& place) {
+  for (const ShardFinder::Found& found : origin.shards) {
+    const auto newest = std::ranges::find_last(backup.parts, found.shard, &BackupPart::shard);
+    if (newest.empty()) continue;
+    std::vector<std::string> words = {"REPLCONF", "capa", "notes", "behind",
+                                      position_text(newest.front().points.back().at)};
+    if (found.shard != 0) words.insert(words.end(), {"shard", std::to_string(found.shard)});
+    RespClient client(origin.credentials);
+    Status status = client.connect(found.primary);
+    if (status.ok()) status = client.ask_ok(words).status();
+    if (tells_of_fork(status)) return refusal_of_fork(place);
+    if (!status.ok() && status.code() != Code::kInvalid) return primary_lost(found.primary, status);
+  }
+  return {};
+}
+
+bool tells_of_fork(const Status& status) { return status.message().contains(kLogHasForked); }
+
+Status refusal_of_fork(const std::string& place) {
+  return Status::invalid(
+      place +
+      " has writes that this server has never had, so the server is a clone or has lost "
+      "data: keep that backup, and name another place");
 }
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,

@@ -33,6 +33,8 @@ struct BackupOrigin {
   std::vector<DeviceName> devices;
   bool told = true;  // false: the user may not ask for all of that
   Identity identity = 0;
+  std::vector<ShardFinder::Found> shards;
+  Credentials credentials;  // with which their primaries were asked
 };
 
 // Whatever has gone wrong at a server, another attempt or another node may do. Gives the error as
@@ -48,6 +50,15 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
 // `place` is what the user has named: the directory, or the archive whose small files it has.
 Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                     const std::string& place);
+// Whether the directory says whose backup it has. Removing that file hands it to the next server.
+bool has_origin(Disk& disk, const std::string& directory);
+// Asks each primary whether its log has the entry with which the backup of its shard ends. A clone
+// that was not relabelled differs from its original in nothing else. kInvalid: one has not.
+Status check_logs(const BackupOrigin& origin, const FoundBackup& backup, const std::string& place);
+// Whether that is a server's refusal to continue a backup of another log.
+bool tells_of_fork(const Status& status);
+// The error with which a backup then ends.
+Status refusal_of_fork(const std::string& place);
 // Writes down what was told, as of that time. kInvalid: the directory belongs to another one.
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms);

@@ -7,6 +7,8 @@
 #include "base/text/quoted.h"
 #include "options/option_kinds.h"
 #include "options/option_lists.h"
+#include "replica/consensus/forks.h"
+#include "replica/replica.h"
 #include "replica/shard.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
@@ -119,6 +121,19 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   return is_number || refuse(c, errors::kNotInteger);
 }
 
+// A backup must not go on with a fork of the log that it has, such as that of a clone. Without
+// durability, any crash makes a fork, and the backup then takes a new copy.
+bool continues_backup(CommandContext& c, const LogPosition& end) {
+  if (end.seq == 0 || c.options().durability != Durability::kAlways) return true;
+  const std::vector<Shard*> wanted = wanted_shards(c);
+  if (wanted.empty()) return refuse(c, "TRYAGAIN this server does not serve that shard now");
+  Shard& shard = *wanted.front();
+  const LogTail& log = shard.replica()->core().tail();
+  if (end.seq <= log.last().seq && !has_forked(log, log.last(), end)) return true;
+  const bool is_primary = shard.accepts_writes() && shard.holds_lease();
+  return refuse(c, is_primary ? kLogHasForked : "TRYAGAIN this copy of the shard may be behind");
+}
+
 // What it says before, and while it follows.
 void replconf_of_follower(CommandContext& c) {
   if (c.is(1, "ACK") && c.argc() > 2) {  // which has no answer
@@ -135,6 +150,7 @@ void replconf_of_follower(CommandContext& c) {
   for (size_t i = 1; i < c.argc(); i += 2) {
     if (!take_term(c, i, &terms)) return;
   }
+  if (terms.notes && terms.behind && !continues_backup(c, *terms.behind)) return;
   c.reply.ok();
 }
 

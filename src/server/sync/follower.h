@@ -28,6 +28,10 @@
 
 namespace holdfast {
 
+// The answer to a backup that ends with an entry which the shard's log has never had.
+inline constexpr std::string_view kLogHasForked =
+    "ERR the backup has writes that this server has never had";
+
 // What it says of itself before it asks for anything (REPLCONF).
 struct FollowerTerms {
   std::string host;                        // empty: where it comes from

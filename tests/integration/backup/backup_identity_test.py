@@ -2,8 +2,8 @@
 import shutil
 
 import pytest
-from fixtures.backups import holdfast
-from fixtures.harness import Server, check, check_equal, main
+from fixtures.backups import Following, holdfast, wait_until_backed_up
+from fixtures.harness import Server, check, check_equal, free_ports, main
 
 
 @pytest.mark.parametrize("scheme", ["", "file://"])
@@ -26,6 +26,55 @@ def test_a_clone_cannot_continue_the_backup_of_its_original(tmp_path, scheme):
             check_equal(c("GET", "k"), b"production")
         original.start()
         holdfast("backup", place, "--port", original.port)
+
+
+def clone_and_go_on(original, directory):
+    original.stop()
+    shutil.copytree(original.directory / "data", directory / "data")
+    original.start()
+    with original.client() as c:
+        c("SET", "k", "production")
+
+
+def files_in(directory):
+    return {file: file.read_bytes() for file in directory.rglob("*") if file.is_file()}
+
+
+@pytest.mark.parametrize("scheme", ["", "file://"])
+def test_a_clone_without_a_new_label_is_known_by_its_log(tmp_path, scheme):
+    place = f"{scheme}{tmp_path}/backup"
+    with Server() as original:
+        clone_and_go_on(original, tmp_path)
+        holdfast("backup", place, "--port", original.port)
+        before = files_in(tmp_path / "backup")
+        with Server(directory=tmp_path) as clone, clone.client() as c:
+            for flags in [], [], ["--follow"]:  # Its log is shorter at first, and then longer.
+                told = holdfast("backup", place, "--port", clone.port, *flags, status=69)
+                check("the server is a clone" in told, told)
+                for _ in range(5):
+                    c("SET", "k", "staging")
+            check(files_in(tmp_path / "backup") == before, "the backup has changed")
+            holdfast("backup", place, "--port", original.port)
+            if not scheme:
+                (tmp_path / "backup/server").unlink()
+                with Following(place, clone.port):
+                    wait_until_backed_up(place, c)
+
+
+def test_a_continuous_backup_ends_when_a_clone_takes_the_address(tmp_path):
+    place, address = tmp_path / "backup", f"resp.port={free_ports(1)[0]}"
+    with Server(address) as original:
+        clone_and_go_on(original, tmp_path)
+        with Following(place, original.port) as following:
+            with original.client() as c:
+                wait_until_backed_up(place, c)
+            original.stop()
+            with Server(address, directory=tmp_path) as clone, clone.client() as c:
+                c("SET", "k", "staging")
+                check_equal(following.process.wait(timeout=30), 69)
+                check("the server is a clone" in following.end(), "no reason")
+                holdfast("restore", place, "--replace", "--port", clone.port)
+                check_equal(c("GET", "k"), b"production")
 
 
 def test_a_backup_without_an_identity_goes_on_and_gets_one(tmp_path):
