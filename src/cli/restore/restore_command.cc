@@ -1,11 +1,14 @@
 // `holdfast restore`: see backup_commands.h.
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <optional>
 
 #include "base/io/real_disk.h"
+#include "base/text/plain_text.h"
 #include "cli/backup/backup_commands.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/backup_shared.h"
@@ -435,6 +438,28 @@ std::string Restore::unfinished() const {
   return text + ". To finish it, run\n  " + again_;
 }
 
+// An export replaces only an earlier one, or the empty file that mktemp makes. Anything else may be
+// a part of a store, whose log can be anywhere.
+Status check_may_replace(const std::filesystem::path& path) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  if (!fs::exists(path, error)) return {};
+  bool is_free = fs::is_regular_file(path, error);
+  if (is_free && fs::is_empty(path, error)) {
+    is_free =
+        !equals_ignoring_case(path.filename().string(), "lock") && path.extension() != ".lock";
+  } else if (is_free) {
+    std::array<char, 16> begin{};
+    std::ifstream(path).read(begin.data(), begin.size());
+    const BackupPart part{.directory = fs::absolute(path, error).parent_path()};
+    is_free =
+        RdbFile::begins({begin.data(), begin.size()}) && !fs::equivalent(path, part.copy(), error);
+  }
+  return is_free ? Status()
+                 : Status::unavailable(path.string() +
+                                       " exists, and is no earlier export: name another file");
+}
+
 ExitCode give_up(const Status& status) {
   if (status.code() == Code::kCorrupt) return fail(ExitCode::kDataError, status.message());
   const bool usage = status.code() == Code::kInvalid;
@@ -444,6 +469,7 @@ ExitCode give_up(const Status& status) {
 }  // namespace
 
 ExitCode run_restore(const RestoreCommand& command) {
+  if (const Status free = check_may_replace(command.export_path); !free.ok()) return give_up(free);
   Sweeper sweeper(command.export_path);
   if (command.export_path.empty()) {
     sweeper.say_if_interrupted("the restore was interrupted, and has changed nothing");

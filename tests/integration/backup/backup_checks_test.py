@@ -304,6 +304,17 @@ def test_verify_says_what_a_directory_is():
         check("manifests are missing" in holdfast("verify", archive, status=65), "the archive")
 
 
+def test_an_export_replaces_no_file_of_a_store_or_backup():
+    with Server() as server:
+        directory, file = server.directory / "backup", server.directory / "all.rdb"
+        holdfast("backup", directory, "--port", server.port)
+        for own in *server.directory.glob("data/*"), *directory.rglob("*"):
+            check("name another file" in holdfast("export", directory, own, status=69), own)
+        file.touch()
+        for _ in range(2):
+            holdfast("export", directory, file)
+
+
 def test_a_restore_or_export_that_fails_leaves_no_files():
     with Server() as server, server.client() as c:
         fill(c)
