@@ -9,8 +9,8 @@
 //     from following a correction.
 //
 // The clock may also have jumped while the node was down. The only sign of that is keys that are
-// long overdue at the start. They are then left alone until the clock has been steady for
-// kPatienceUs.
+// long overdue at the start. What is due is then hidden, and only writes erase it, until the clock
+// has been steady for kPatienceUs.
 //
 // The times are kept as offsets from the boot clock, which change only when a clock is set.
 //

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "replica/expire_due.h"
 #include "replica/reads/reads.h"
+#include "replica/replica.h"
 #include "replica/shard.h"
 #include "server/executor.h"
 #include "server/request/needs.h"
@@ -19,6 +20,16 @@ bool has_live_field(const Collection& hash, int64_t now_ms) {
   const HashTable* large = hash_table(hash);
   if (large != nullptr && large->expiring() < large->size()) return true;
   return hash_count_due(hash, now_ms) < hash_size(hash);
+}
+
+// While the clock is in doubt, a read only hides what was due at `due_ms`, so that setting the
+// clock back restores it. What has only just expired is erased if the shard has other copies,
+// because their clocks may be a little slower, and they would still show it.
+[[gnu::noinline]] bool spares_expired(const Executor& executor, const Shard& shard, int64_t due_ms,
+                                      int64_t now_ms) {
+  constexpr int64_t kMaxSkewMs = 2000;
+  return shard.serves() && (shard.replica()->core().alone() || now_ms - due_ms > kMaxSkewMs) &&
+         executor.doubts_clock();
 }
 
 }  // namespace
@@ -103,9 +114,12 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     return object;
   }
   const int64_t expire_at_ms = object->expire_at_ms();
-  const auto erases = [&] {
-    // During an import, a write must not build on what has expired. A standby refuses writes.
-    const bool may = executor.erases_expired() || command.has(kWrite);
+  const auto erases = [&](int64_t due_ms) {
+    // A write must never build on what has expired, nor may one at the shard that borrows the key.
+    // A standby refuses writes.
+    const bool may =
+        command.has(kWrite) || (origin.is_trial && outer_ == nullptr) ||
+        (executor.erases_expired() && !spares_expired(executor, *shard_, due_ms, now_ms));
     return may && !shard_->failed() && !from_source() &&
            (origin.is_trial || shard_->locks().holder(db, key, true) == nullptr);  // T1
   };
@@ -118,16 +132,18 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     if (stands_in()) throw AskPrimary{};
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
-    if (shard_->serves() && erases()) {
+    if (shard_->serves() && erases(expire_at_ms)) {
       client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
       expiring([&] { shard_->emit(Effect::erase(db, key)); });
       ++client.front.stats().expired_keys;
+    } else {
+      observe(object->mod_seq());
     }
     return nullptr;
   }
   const bool has_due_fields = object->type() == ObjectType::kHash && !object->cold() &&
                               has_passed(hash_next_expiry_ms(object->collection()));
-  if (has_due_fields && erases()) {
+  if (has_due_fields && erases(hash_next_expiry_ms(object->collection()))) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
     // Fields on cold pages are left for the command that reads them, or for the expiry cycle.
     std::string fields;

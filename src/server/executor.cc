@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "base/reactor/beacon.h"
 #include "base/recycle.h"
+#include "replica/expire_due.h"
 #include "replica/replica.h"
 #include "resp/audit.h"
 #include "resp/protocol/refusals.h"
@@ -397,5 +398,11 @@ std::string& Executor::operands() {
 }
 
 bool Executor::erases_expired() const { return !imports && !source_.follows(); }
+
+bool Executor::doubts_clock() const {
+  return !hooks_.lets_expire([this](int64_t ms) {
+    return shards_.any([ms](Shard& shard) { return has_due_keys(shard, ms); });
+  });
+}
 
 }  // namespace holdfast

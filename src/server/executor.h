@@ -98,6 +98,8 @@ class Executor {
   // False while another server decides which keys there are. What has expired is then absent, and
   // is erased when that server says so, or later.
   bool erases_expired() const;
+  // Whether the clock may be far ahead, so that keys only seem to have expired (node/timekeeper.h).
+  bool doubts_clock() const;
   SlotStats& slot_stats() { return slot_stats_; }
   bool tracks_hot_keys() const { return hot_keys != nullptr && !hot_keys->ended_ms; }
   void every_100ms(int64_t now_ms);

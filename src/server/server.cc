@@ -280,11 +280,8 @@ void Server::every_100ms() {
 void Server::expire_slice() {
   if (!active_expire_ || expire_slice_pending_ || !executor_.erases_expired()) return;
   if (front_.clients().stopping() || front_.paused(clock().wall_ms())) return;
+  if (executor_.doubts_clock()) return;
   const std::vector<Shard*>& all = shards_.all();
-  const auto has_due = [&all](int64_t ms) {
-    return std::ranges::any_of(all, [ms](Shard* shard) { return has_due_keys(*shard, ms); });
-  };
-  if (!hooks_.lets_expire(has_due)) return;
   const int64_t start_ns = clock().mono_ns();
   bool more = false;
   for (size_t i = 0; i < all.size() && !more; ++i) {

@@ -34,14 +34,20 @@ def test_a_start_with_a_clock_that_is_ahead_erases_nothing():
         with server.client() as c:
             c.pipeline([("SET", f"key:{i}", i, "EX", 3600) for i in range(1000)])
             c("HSETEX", "hash", "EX", 3600, "FIELDS", 1, "field", "value")
+            c("SET", "written", "old", "EX", 3600)
         server.stop()
         shift(7200)
         server.start()
+        with server.client() as c:
+            check_equal(c.pipeline([("GET", f"key:{i}") for i in range(1000)]), [None] * 1000)
+            check_equal((c("HGETALL", "hash"), c("EXISTS", "hash"), c("KEYS", "k*")), ([], 0, []))
+            check_equal(c("APPEND", "written", "new"), 3)
         time.sleep(1.5)
         shift(0)
         with server.client() as c:
             wait_for("the true time", lambda: int(c("TIME")[0]) < time.time() + 60)
             check_equal(c("EXISTS", "hash", *(f"key:{i}" for i in range(1000))), 1001)
+            check_equal(c("GET", "written"), b"new")
 
 
 def test_a_cut_link_is_told_and_forbids_a_stop():
