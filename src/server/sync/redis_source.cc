@@ -86,7 +86,7 @@ void RedisSource::stop() {
   primary_.reset();
   tells_ = tells_again_ = false;
   asks_behind_ = 0;
-  failures_.wait_s = 0;
+  failures_.wait_s = waits_s_ = 0;
 }
 
 ClientConn* RedisSource::client() const {
@@ -162,7 +162,7 @@ void RedisSource::connect() {
                     [&reactor = host_.reactor](Task task) { reactor.post(std::move(task)); }};
   if (conn == nullptr || (!at.partial() && has_data(host_.shards.only()->keyspace()))) {
     terms.incoming = &incoming_;
-    terms.on_received = [this] { judge_copy(); };
+    terms.on_received = [this] { judge_copy(0); };
   } else {
     incoming_.remove();  // An older copy must not be taken for the one that comes.
   }
@@ -171,11 +171,14 @@ void RedisSource::connect() {
   if (!watch_) watch();
 }
 
-// This waits for another turn, because the connection is being read now.
-void RedisSource::judge_copy() {
-  host_.reactor.post(lifetime_.guard([this, of = client_] {
+// This waits for another turn, because the connection is being read now. A circle shows only in the
+// answer to INFO, which a small copy can overtake.
+void RedisSource::judge_copy(int64_t after_ms) {
+  constexpr int64_t kLookMs = 10;
+  host_.reactor.run_after(after_ms, lifetime_.guard([this, of = client_] {
     if (client_ != of || client() == nullptr) return;
     if (refuse_circle()) return client()->close_now("its server has its data from here");
+    if (watch_ && watch_->awaits_first_info()) return judge_copy(kLookMs);
     if (!halt_if_data_is_lost()) set_old_data_aside();
   }));
 }

@@ -142,7 +142,7 @@ class RedisSource {
   void decide(Followed whom, uint64_t last, std::string_view what);
   bool refuse_circle();
   void connect();
-  void judge_copy();
+  void judge_copy(int64_t after_ms);
   bool halt_if_data_is_lost();
   void set_old_data_aside();
   void remove_spent_copy();

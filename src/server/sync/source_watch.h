@@ -40,6 +40,10 @@ class SourceWatch {
 
   const Target& target() const { return target_; }
   bool has_answered() const { return answered_at_ > 0; }
+  // Whether the first answer to INFO may still come.
+  bool awaits_first_info() const {
+    return !members_ && may_ask_ && conn_ != nullptr && !conn_->closed() && ticks_ <= kPatienceS;
+  }
   int64_t silent_s() const { return ticks_ - answered_at_; }
   // Seconds ago when the source last had nothing that this server lacks now; -1 if unknown.
   int64_t lag_s() const { return current_at_ < 0 ? -1 : ticks_ - 1 - current_at_; }

@@ -4,6 +4,7 @@ import contextlib
 import random
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 
@@ -391,6 +392,24 @@ def test_a_server_takes_no_copy_of_its_own_data():
             c("REPLICAOF", "127.0.0.1", near.port)
             theirs("REPLICAOF", "NO", "ONE"), theirs("SET", "new", 1)
             wait_for("the new data", lambda: holds(c, 2))
+
+
+def test_a_copy_that_overtakes_the_sign_of_a_circle_is_not_loaded():
+    """The source sends its copy at once, and says only later that it has its data from here."""
+    with Server() as server, server.client() as c, \
+            socket.create_server(("127.0.0.1", 0)) as listener:
+        c("SET", "k", 1)
+        c("REPLICAOF", *listener.getsockname())
+        with listener.accept()[0] as stream, listener.accept()[0] as watch:
+            for answer in [b"+OK\r\n"] * 4 + [
+                    b"+FULLRESYNC x 1\r\n$18\r\nREDIS0009\xff" + bytes(8)]:
+                stream.recv(1000)
+                stream.sendall(answer)
+            wait_for("the copy", lambda: (server.directory / "data/incoming-copy").exists())
+            fields = f"source_lineage:{info(c)['run_id']}\r\n"
+            watch.sendall(f"${len(fields)}\r\n{fields}\r\n+PONG\r\n".encode())
+            wait_for("the refusal", lambda: "one of its replicas" in server.log())
+        takes_over_with(server, 1)
 
 
 def test_a_group_takes_no_copy_from_its_own_member():
