@@ -63,6 +63,17 @@ def test_a_container_closes_the_client_of_a_request_that_it_could_not_run():
             check_equal(c("SET", "string", MEGABYTE * 100), "OK")
 
 
+@in_namespaces
+def test_a_container_keeps_a_source_whose_request_it_would_refuse_a_client():
+    """A standby would only get the same request again."""
+    request = "DEL", *[MEGABYTE] * 80
+    with server_in_container() as (port, _):
+        with Client(port) as c, pytest.raises(OSError):
+            c(*request)
+        with Client(port) as source:
+            check_equal((source("CLIENT", "IMPORT-SOURCE", "ON"), source(*request)), ("OK", 0))
+
+
 def data_bytes(c):
     fields = info(c)
     return int(fields["used_memory"]) - int(fields["mem_not_counted_for_evict"])
