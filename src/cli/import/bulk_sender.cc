@@ -28,6 +28,16 @@ struct RunOutcome {
   bool refused = false;  // Nothing has run.
 };
 
+// A server is also out of memory for a few seconds while it keeps a large value that was in use. A
+// refused transaction has that error behind EXECABORT.
+bool lacks_memory(const RespValue& answer) {
+  return answer.error() && answer.text.ends_with(errors::kOutOfMemory);
+}
+
+bool is_worth_waiting(const RespValue& refusal) {
+  return is_passing(refusal.text) || lacks_memory(refusal);
+}
+
 Result<RunOutcome> receive_outcome(RespClient& client, size_t commands) {
   const bool transaction = commands > 1;
   std::optional<RespValue> first_error;
@@ -169,7 +179,7 @@ Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
     if (!outcome.ok()) return outcome.status();
     const RespValue& answer = outcome.value().answer;
     const std::optional<Redirect> to = parse_redirect(answer.text);
-    if (!outcome.value().refused || keeps_order_ || (!to && !is_passing(answer.text))) {
+    if (!outcome.value().refused || keeps_order_ || (!to && !is_worth_waiting(answer))) {
       (void)wait_.note({});  // A success only ends the wait.
       return commands.size() > 1 && !answer.error() ? answer.elements.back() : answer;
     }
@@ -177,7 +187,8 @@ Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
       if (const Result<Node*> node = redirect(to->address, key); !node.ok()) return node.status();
     }
     if (tries == 0) continue;
-    if (const Status waited = wait_.pause_after(answer.status()); !waited.ok()) return waited;
+    const Status waited = wait_.pause_after(Status::unavailable(answer.text));
+    if (!waited.ok()) return waited;
   }
 }
 
@@ -243,8 +254,8 @@ Status BulkSender::take_answer(Node& node, std::string_view bytes, const Command
       if (owner.ok()) put(owner.value()->made, bytes, command.key, command.count);
       return owner.status();
     }
-    if (is_passing(answer.text)) {
-      refusal_ = answer.status();
+    if (is_worth_waiting(answer)) {
+      refusal_ = Status::unavailable(answer.text);
       put(node.made, bytes, command.key, command.count);
       return {};
     }
@@ -291,6 +302,10 @@ Result<RespValue> BulkSender::run_everywhere(const std::vector<std::string>& wor
   RespValue result;
   for (Node* node : primaries_) {
     Result<RespValue> answer = node->client.ask(words);
+    while (answer.ok() && lacks_memory(answer.value())) {
+      const Status waited = wait_.pause_after(Status::unavailable(answer.value().text));
+      answer = waited.ok() ? node->client.ask(words) : waited;
+    }
     if (!answer.ok()) return answer;
     if (!result.error()) result = std::move(answer.value());
   }

@@ -8,6 +8,7 @@ import os
 import random
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -178,6 +179,32 @@ def test_a_server_takes_2_gb_of_jobs(processes, size_mb):
 def test_a_local_group_or_cluster_takes_2_gb_of_jobs(coordinators, size_mb, tmp_path):
     with local_cluster(size_mb, tmp_path, "--coordinators", coordinators) as deployment:
         check_jobs(deployment, 2048)
+
+
+def test_a_restore_waits_until_a_large_value_has_left_memory(tmp_path):
+    with Server() as source, source.client() as c:
+        c("SET", "k", "restored")
+        run(BINARY, "backup", tmp_path, "--port", source.port)
+    with Contained(96) as server, server.client(timeout=60) as c:
+        def is_refused():
+            """A sorted set stays in memory for a few seconds after each use."""
+            try:
+                c("ZADD", "large", 0, random.randbytes(100_000))
+            except ReplyError as error:
+                check("OOM" in str(error), error)
+                return True
+            return False
+
+        while not all(time.sleep(0.05) or is_refused() for _ in range(10)):
+            while not is_refused():
+                pass
+        with subprocess.Popen([BINARY, "restore", tmp_path, "--missing", "--port", str(c.port)],
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as restore:
+            os.set_blocking(restore.stdout.fileno(), False)
+            wait_for("its complaint", lambda: restore.poll() is not None or
+                     is_refused() and b"OOM" in (restore.stdout.read() or b""))
+            check_equal(restore.wait(timeout=90), 0)
+        check_equal(c("GET", "k"), b"restored")
 
 
 if __name__ == "__main__":
