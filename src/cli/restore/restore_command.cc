@@ -1,11 +1,14 @@
 // `holdfast restore`: see backup_commands.h.
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <optional>
 
 #include "base/io/real_disk.h"
+#include "base/text/plain_text.h"
 #include "cli/backup/backup_commands.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/backup_shared.h"
@@ -270,7 +273,7 @@ Result<ExitCode> Restore::copy(const BackupPart& part, const ScratchServer& scra
   import.live.timeout = command_.timeout_s;
   import.replace = command_.replace || command_.exact;
   import.missing = command_.missing;
-  import.replace_libraries = !command_.missing;  // all shards have the same
+  import.replace_libraries = is_export();  // Its target has only those of other shards.
   import.indexes = &part == backup_.parts_with_slots().front();
   import.passed_over = passed_over(target);
   ImportPlace place;
@@ -435,6 +438,28 @@ std::string Restore::unfinished() const {
   return text + ". To finish it, run\n  " + again_;
 }
 
+// An export replaces only an earlier one, or the empty file that mktemp makes. Anything else may be
+// a part of a store, whose log can be anywhere.
+Status check_may_replace(const std::filesystem::path& path) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  if (!fs::exists(path, error)) return {};
+  bool is_free = fs::is_regular_file(path, error);
+  if (is_free && fs::is_empty(path, error)) {
+    is_free =
+        !equals_ignoring_case(path.filename().string(), "lock") && path.extension() != ".lock";
+  } else if (is_free) {
+    std::array<char, 16> begin{};
+    std::ifstream(path).read(begin.data(), begin.size());
+    const BackupPart part{.directory = fs::absolute(path, error).parent_path()};
+    is_free =
+        RdbFile::begins({begin.data(), begin.size()}) && !fs::equivalent(path, part.copy(), error);
+  }
+  return is_free ? Status()
+                 : Status::unavailable(path.string() +
+                                       " exists, and is no earlier export: name another file");
+}
+
 ExitCode give_up(const Status& status) {
   if (status.code() == Code::kCorrupt) return fail(ExitCode::kDataError, status.message());
   const bool usage = status.code() == Code::kInvalid;
@@ -447,6 +472,7 @@ ExitCode run_restore(RestoreCommand command) {
   // Without flags, the target is meant to be empty, and to get all the data.
   command.devices |= command.export_path.empty() && command.patterns.empty() && !command.missing &&
                      !command.replace && !command.exact;
+  if (const Status free = check_may_replace(command.export_path); !free.ok()) return give_up(free);
   Sweeper sweeper(command.export_path);
   if (command.export_path.empty()) {
     sweeper.say_if_interrupted("the restore was interrupted, and has changed nothing");

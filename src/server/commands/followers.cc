@@ -8,6 +8,8 @@
 #include "base/text/quoted.h"
 #include "options/option_kinds.h"
 #include "options/option_lists.h"
+#include "replica/consensus/forks.h"
+#include "replica/replica.h"
 #include "replica/shard.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
@@ -25,9 +27,15 @@ namespace {
 
 // --- a copy, and the stream behind it ---
 
-std::string new_stream_id(Random& random) {
+// It begins with the deployment's identity, by which a standby knows its source in a new stream.
+std::string new_stream_id(Server& server) {
   constexpr size_t kDigits = 40;
-  return (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, kDigits);
+  Random& random = server.random();
+  std::string id = hex16(random.next()) + hex16(random.next()) + hex16(random.next());
+  if (const Identity identity = server.hooks().belonging().identity; identity != 0) {
+    id.replace(0, Followed::kDeploymentDigits, hex16(identity));
+  }
+  return id.substr(0, kDigits);
 }
 
 Follower& follower_of(Session& session) {
@@ -61,7 +69,7 @@ void copy_to(CommandContext& c) {
   Follower& follower = follower_of(session_of(c));
   std::vector<Shard*> served = wanted_shards(c);
   c.bind_all(*served.front());
-  follower.copy(std::move(served), new_stream_id(c.server.random()));
+  follower.copy(std::move(served), new_stream_id(c.server));
   c.server.followers().add(session_of(c).follower, c.client.id());
   if (!follower.terms.silent) c.reply.simple("FULLRESYNC " + follower.id() + " 0");
 }
@@ -114,6 +122,19 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   return is_number || refuse(c, errors::kNotInteger);
 }
 
+// A backup must not go on with a fork of the log that it has, such as that of a clone. Without
+// durability, any crash makes a fork, and the backup then takes a new copy.
+bool continues_backup(CommandContext& c, const LogPosition& end) {
+  if (end.seq == 0 || c.options().durability != Durability::kAlways) return true;
+  const std::vector<Shard*> wanted = wanted_shards(c);
+  if (wanted.empty()) return refuse(c, "TRYAGAIN this server does not serve that shard now");
+  Shard& shard = *wanted.front();
+  const LogTail& log = shard.replica()->core().tail();
+  if (end.seq <= log.last().seq && !has_forked(log, log.last(), end)) return true;
+  const bool is_primary = shard.accepts_writes() && shard.holds_lease();
+  return refuse(c, is_primary ? kLogHasForked : "TRYAGAIN this copy of the shard may be behind");
+}
+
 // What it says before, and while it follows.
 void replconf_of_follower(CommandContext& c) {
   if (c.is(1, "ACK") && c.argc() > 2) {  // which has no answer
@@ -130,6 +151,7 @@ void replconf_of_follower(CommandContext& c) {
   for (size_t i = 1; i < c.argc(); i += 2) {
     if (!take_term(c, i, &terms)) return;
   }
+  if (terms.notes && terms.behind && !continues_backup(c, *terms.behind)) return;
   c.reply.ok();
 }
 
@@ -185,7 +207,7 @@ void take_over(CommandContext& c) {
   c.emit(Effect::remember(nobody.decide()));
   c.server.source().look();
   if (!same) return copy_to(c);  // it was forced to, or this server has more than that
-  const std::string id = new_stream_id(c.server.random());
+  const std::string id = new_stream_id(c.server);
   follower_of(session_of(c)).go_on({&c.shard()}, id, next - 1);
   c.server.followers().add(session_of(c).follower, c.client.id());
   c.reply.simple("CONTINUE " + id);
@@ -197,7 +219,7 @@ void psync(CommandContext& c) {
   if (c.argc() > 3 && c.is(3, "FAILOVER")) return take_over(c);
   Follower& follower = follower_of(session_of(c));
   if (follower.terms.behind) {
-    const std::string id = new_stream_id(c.server.random());
+    const std::string id = new_stream_id(c.server);
     if (!follower.go_on_behind(*wanted_shards(c).front(), id)) return copy_to(c);
     c.server.followers().add(session_of(c).follower, c.client.id());
     return c.reply.simple("CONTINUE " + id);

@@ -4,8 +4,11 @@ import contextlib
 import random
 import re
 import signal
+import socket
 import subprocess
 import tempfile
+
+import pytest
 
 from fixtures.backups import Following, holdfast, newest_ms, now_ms
 from fixtures.certificates import authority
@@ -248,6 +251,49 @@ def test_a_load_is_not_finished_with_an_earlier_copy():
             check("LOADING" in ours.error("GET", "later"), "the earlier copy is served")
 
 
+def follow_anew(server, source):
+    with server.client() as c:
+        check_equal(c("REPLICAOF", "NO", "ONE"), "OK")
+    follow(server, source)
+
+
+@pytest.mark.parametrize("config", ["conf/standalone.yaml", "conf/memory.yaml"])
+def test_a_standby_keeps_its_data_when_its_source_has_lost_it(config):
+    port, = free_ports(1)
+    with Server() as standby:
+        with Server(f"resp.port={port}", config=config) as source, source.client() as theirs, \
+                standby.client() as ours:
+            theirs.pipeline([("SET", f"k{i}", i) for i in range(KEYS)])
+            follow(standby, source)
+            wait_for("the copy", lambda: replication(ours)["master_link_status"] == "up")
+            standby.stop()
+        with Server(f"resp.port={port}", config=config) as source, source.client() as theirs:
+            theirs("SET", "new", 1)
+            standby.start()
+            complains(standby, "has come back without most of its data")
+            theirs.pipeline([("SET", f"new{i}", i) for i in range(2 * KEYS)])
+            standby.stop()
+            standby.start()
+            complains(standby, "REPLICAOF NO ONE")
+            takes_over_with(standby, KEYS)
+
+
+def test_a_standby_takes_a_flush_that_it_has_missed():
+    port, = free_ports(1)
+    with Server(f"resp.port={port}") as source, Server() as standby:
+        with source.client() as theirs, standby.client() as ours:
+            theirs("SET", "k", 1)
+            follow(standby, source)
+            wait_for("the copy", lambda: replication(ours)["master_link_status"] == "up")
+            standby.stop()
+            theirs("FLUSHALL")
+        source.stop()
+        source.start()
+        standby.start()
+        with standby.client() as ours:
+            wait_for("the empty copy", lambda: holds(ours, 0))
+
+
 def test_what_an_empty_source_replaces_is_set_aside():
     with redis() as old, Server() as server, server.client() as ours, \
             tempfile.TemporaryDirectory() as home:
@@ -255,6 +301,9 @@ def test_what_an_empty_source_replaces_is_set_aside():
             fill_and_follow(server, theirs)
         old.stop()
         old.start()
+        complains(server, "has come back without most of its data")
+        check_equal(ours("DBSIZE"), KEYS)
+        follow_anew(server, old)
         wait_for("the empty copy", lambda: holds(ours, 0))
         kept, = server.directory.glob("data/set-aside/*")
         check(kept.name in status(server)[1], status(server)[1])
@@ -273,6 +322,7 @@ def test_a_source_that_keeps_crashing_does_not_displace_the_real_data():
             wait_for("the keys", lambda n=keys: holds(ours, n))
             old.stop()
             old.start()
+            follow_anew(server, old)
             wait_for("the empty copy", lambda: holds(ours, 0))
 
         def counts():
@@ -342,6 +392,24 @@ def test_a_server_takes_no_copy_of_its_own_data():
             c("REPLICAOF", "127.0.0.1", near.port)
             theirs("REPLICAOF", "NO", "ONE"), theirs("SET", "new", 1)
             wait_for("the new data", lambda: holds(c, 2))
+
+
+def test_a_copy_that_overtakes_the_sign_of_a_circle_is_not_loaded():
+    """The source sends its copy at once, and says only later that it has its data from here."""
+    with Server() as server, server.client() as c, \
+            socket.create_server(("127.0.0.1", 0)) as listener:
+        c("SET", "k", 1)
+        c("REPLICAOF", *listener.getsockname())
+        with listener.accept()[0] as stream, listener.accept()[0] as watch:
+            for answer in [b"+OK\r\n"] * 4 + [
+                    b"+FULLRESYNC x 1\r\n$18\r\nREDIS0009\xff" + bytes(8)]:
+                stream.recv(1000)
+                stream.sendall(answer)
+            wait_for("the copy", lambda: (server.directory / "data/incoming-copy").exists())
+            fields = f"source_lineage:{info(c)['run_id']}\r\n"
+            watch.sendall(f"${len(fields)}\r\n{fields}\r\n+PONG\r\n".encode())
+            wait_for("the refusal", lambda: "one of its replicas" in server.log())
+        takes_over_with(server, 1)
 
 
 def test_a_group_takes_no_copy_from_its_own_member():
