@@ -301,7 +301,10 @@ void Index::await(const KeyRef& key, const Object& object, bool needed) {
     if (fetched == nullptr || !is_cold(*fetched)) return update(keyspace_.key(name));
     if (!found->second.needed) awaited_.erase(found);
   });
-  if (object.cold()) reader_.fetch(db_, key, object, arrived);
+  if (object.cold()) {
+    step_bytes_ += object.cold_size().bytes;
+    reader_.fetch(db_, key, object, arrived);
+  }
   for (Part* page : pages) keyspace_.parts().fetch_page(*page, arrived);
 }
 
@@ -375,7 +378,8 @@ bool Index::work() {
 }
 
 // A key that has a row already was indexed because it changed, and is noted if it changes again.
-// So a step that ends within a bucket can leave the cursor before that bucket.
+// One that is awaited gets its row when it arrives. So a step that ends within a bucket can leave
+// the cursor before that bucket.
 void Index::scan_some() {
   const auto goes_on = [this] { return step_bytes_ < kBytesInStep && !headroom_.is_spent(); };
   for (size_t seen = 0; scan_ && seen < kKeysInStep; ++seen) {
@@ -383,7 +387,7 @@ void Index::scan_some() {
       ++seen;
       if (object->type() != definition_->on || !definition_->covers(object->key())) return;
       const KeyRef key = keyspace_.key(object->key());
-      if (goes_on() && keys_.find(key) == nullptr) update(key);
+      if (goes_on() && keys_.find(key) == nullptr && !awaited_.contains(key.bytes)) update(key);
     });
     if (!goes_on()) return;
     scan_ = next;

@@ -26,14 +26,27 @@ Indexing::Indexing(Reactor& reactor, const MemoryLimit& limit)
 
 Indexing::~Indexing() = default;
 
+// The limit cannot act on values before they have arrived, so those on their way have a share.
 void Indexing::add(Shard& shard, bool packs_vectors) {
-  const auto fetch = [&shard](DbId db, const KeyRef& key, const Object& object,
-                              std::function<void()> done) {
-    shard.cold_values().fetch(db, key, object, std::move(done));
+  constexpr uint64_t kShareOfLimit = 32;
+  const auto on_their_way = std::make_shared<uint64_t>(0);  // bytes
+  const auto fetch = [&shard, on_their_way](DbId db, const KeyRef& key, const Object& object,
+                                            std::function<void()> done) {
+    const uint64_t bytes = object.cold_size().bytes;
+    *on_their_way += bytes;
+    shard.cold_values().fetch(db, key, object, [on_their_way, bytes, done = std::move(done)] {
+      HF_ASSERT(*on_their_way >= bytes);
+      *on_their_way -= bytes;
+      done();
+    });
   };
-  const search::ColdReader reader{fetch, [this] { return !limit_.makes_room(); }};
-  hosted_.emplace_back(&shard, std::make_unique<search::Indexes>(shard.keyspace(), reader,
-                                                                 headroom_, packs_vectors));
+  const auto has_room = [this, on_their_way] {
+    const uint64_t share = limit_.bytes() / kShareOfLimit / hosted_.size();
+    return !limit_.makes_room() && (limit_.bytes() == 0 || *on_their_way <= share);
+  };
+  hosted_.emplace_back(
+      &shard, std::make_unique<search::Indexes>(
+                  shard.keyspace(), search::ColdReader{fetch, has_room}, headroom_, packs_vectors));
 }
 
 void Indexing::remove(const Shard& shard) {
