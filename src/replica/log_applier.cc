@@ -77,9 +77,13 @@ Result<Bytes> LogApplier::entries_from(Seq next, Seq upto) {
     if (entries.ok()) fetched_ = std::make_shared<const std::string>(std::move(entries.value()));
     go_on_soon();
   };
-  constexpr uint64_t kFetchBytes = 8 << 20;  // A busy device may take long for any read.
+  // A busy device may take long for any read. But what it gives is in memory twice for a moment.
+  constexpr uint64_t kMaxBytes = 8 << 20, kLeastBytes = 512 << 10, kShareOfLimit = 32;
+  const uint64_t share = host_.keyspace.parts().share();
+  const uint64_t bytes =
+      share == 0 ? kMaxBytes : std::clamp(share / kShareOfLimit, kLeastBytes, kMaxBytes);
   const Seq on_device = std::min(upto, host_.core.durable());
-  host_.engine.fetch_log(host_.shard, next, on_device, kFetchBytes, lifetime_.guard(fetched));
+  host_.engine.fetch_log(host_.shard, next, on_device, bytes, lifetime_.guard(fetched));
   return Bytes();
 }
 

@@ -372,11 +372,12 @@ void MemoryLimit::share_among_shards() {
   }
 }
 
-// Each byte that is not committed is in memory several times.
+// Each byte that is not committed, or not on this node's device, is in memory several times.
 bool MemoryLimit::commits_lag(const Used& used) const {
   const uint64_t limit = bytes();
   const auto bytes = [](Shard& shard) {
-    return shard.accepts_writes() ? shard.uncommitted_bytes() : 0;
+    if (!shard.accepts_writes()) return uint64_t{0};
+    return std::max(shard.uncommitted_bytes(), shard.replica()->core().unwritten_bytes());
   };
   return used.all > limit && shards_.sum(bytes) > std::max<uint64_t>(limit / 64, 2 << 20);
 }

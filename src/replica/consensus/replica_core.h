@@ -241,7 +241,12 @@ class ReplicaCore {
     tail_.keep(0);
   }
   void evict_log(Seq upto) { tail_.evict(upto); }
-  void shrink_log(uint64_t bytes) { tail_.shrink(bytes); }
+  // A member has in memory what it was sent until its device has that, so the window shrinks too.
+  void shrink_log(uint64_t bytes) {
+    constexpr uint64_t kLeastWindowBytes = 512 << 10;
+    tail_.shrink(bytes);
+    options_.window_bytes = std::clamp(bytes, kLeastWindowBytes, ReplicaOptions().window_bytes);
+  }
   const LogPosition& committed() const { return committed_; }
   Seq durable() const { return durable_; }
   bool trusted() const { return trusted_; }
@@ -484,7 +489,7 @@ class ReplicaCore {
   void written(uint64_t write);
   void stop_leading();
 
-  const ReplicaOptions options_;
+  ReplicaOptions options_;
   Random& random_;
   int64_t now_;
   Actions* actions_ = nullptr;

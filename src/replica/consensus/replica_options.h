@@ -26,7 +26,7 @@ struct ReplicaOptions {
   int64_t handover_ns = 500 * kMs;     // at most
   bool lease_reads = true;             // false: reads are confirmed even under a lease
   uint64_t prepare_bytes = 256 << 10;  // of entries that are read back for a member
-  uint64_t window_bytes = 8 << 20;     // sent to a member and not acknowledged
+  uint64_t window_bytes = 8 << 20;     // sent to a member and not acknowledged; see shrink_log()
   size_t window_prepares = 64;
   uint64_t memory_bytes = 16 << 20;  // of the newest entries
 };

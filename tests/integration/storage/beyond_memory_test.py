@@ -12,10 +12,12 @@ from fixtures.cloud import cloud_disk
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.following import replication
 from fixtures.group import Group, check_same_data
-from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.harness import (Client, Server, Skipped, check, check_equal, free_ports, info, main,
+                              wait_for)
 from fixtures.importing import StockRedis
 from fixtures.moves import moves, ordered
 from fixtures.partners import REDIS, VALKEY
+from fixtures.stalled_threads import StalledThreads
 
 MB = 1 << 20
 NOISE = random.Random(1).randbytes(2 * MB)
@@ -173,6 +175,25 @@ def test_a_member_that_missed_half_of_the_log_needs_no_copy():
         group.wait_applied(away)
         check("snapshot" not in group.servers[away].log(), "it got a copy")
         check_peak(group.servers[away], 32)
+        check_same_data(group)
+
+
+def test_a_member_whose_disk_stalls_is_sent_no_more_than_its_memory_has_room_for(monkeypatch):
+    monkeypatch.setenv("HOLDFAST_NO_URING", "1")
+    with Group("memory.limit=32mb", PATIENT) as group:
+        primary = group.primary()
+        slow = primary % 3 + 1
+        try:
+            stalled = StalledThreads(group.servers[slow].process.pid)
+        except OSError as error:
+            raise Skipped(f"no ptrace here: {error}") from error
+        try:
+            with group.client(primary, 60) as c, group.client(slow, 60) as member:
+                send(c, (("SET", i, noise(i, 200_000)) for i in range(60)), 1)
+                kept = int(info(member)["mem_replication_backlog"])
+        finally:
+            stalled.resume()
+        check(kept < 3 * MB, f"the member has {kept} bytes of the log in memory")
         check_same_data(group)
 
 
