@@ -11,6 +11,11 @@ bool Brake::is_on() const {
   return done_ > 0 && total_ > budget_ / 16 && clock_.mono_ns() - advanced_ns_ < kStillNs;
 }
 
+bool Brake::copy_goes_on() const {
+  constexpr int64_t kPatienceNs = 30'000'000'000;
+  return done_ > 0 && clock_.mono_ns() - advanced_ns_ < kPatienceNs;
+}
+
 // Writers have a quarter of the budget at once.
 uint64_t Brake::allowed() const {
   const double share = static_cast<double>(done_) / static_cast<double>(total_ + 1);
@@ -42,6 +47,13 @@ void Brakes::wrote(uint64_t bytes) {
     const std::shared_ptr<Brake> brake = known.brake.lock();
     if (brake != nullptr && known.counts_log) brake->wrote(bytes);
     return brake == nullptr;
+  });
+}
+
+bool Brakes::any_copy_goes_on() const {
+  return std::ranges::any_of(all_, [](const Known& known) {
+    const std::shared_ptr<Brake> brake = known.brake.lock();
+    return brake != nullptr && brake->copy_goes_on();
   });
 }
 

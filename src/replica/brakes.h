@@ -25,6 +25,8 @@ class Brake {
   // Writers have logged so many bytes more.
   void wrote(uint64_t bytes) { written_ += bytes; }
   bool holds() const { return written_ > allowed() && is_on(); }
+  // Whether the copy has worked on a large value lately, so that it can be expected to end.
+  bool copy_goes_on() const;
 
  private:
   bool is_on() const;
@@ -49,6 +51,7 @@ class Brakes {
   std::shared_ptr<Brake> begin_own(uint64_t budget, uint64_t total);
   void wrote(uint64_t bytes);
   bool hold() const { return !all_.empty() && any_holds(); }
+  bool any_copy_goes_on() const;
 
  private:
   struct Known {

@@ -238,7 +238,10 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
   const bool may_find = (!looked || has_patches) && (changed || checkpoint.running());
   // The buffers of reads count as data until they have arrived.
   const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;
-  if (!fruitless || may_find || passes) *exhausted = false;
+  // A copy keeps the old pages of a value that changes, and frees them at its end. That is no help
+  // if memory was full without them.
+  const bool is_lent = !exhausted_ && shard.brakes().any_copy_goes_on();
+  if (!fruitless || may_find || passes || is_lent) *exhausted = false;
   return freed;
 }
 

@@ -193,8 +193,10 @@ void RdbExport::put_key(const Object& object) {
 bool RdbExport::put_later(Shard& shard, const Object& object) {
   std::unique_ptr<RdbLargeDump> value = RdbLargeDump::of(object, shard.keyspace(), dialect_);
   if (value == nullptr) return false;
+  std::shared_ptr<Brake>& brake = brakes_[&shard];
+  if (brake == nullptr) brake = shard.brakes().begin_own(0, 0);  // It only shows the progress.
   large_ = Large{std::move(value), head_of(object, producers_of(object)), std::string(object.key()),
-                 brakes_[&shard]};
+                 brake};
   return true;
 }
 
@@ -218,7 +220,7 @@ bool RdbExport::put_some_large() {
   } else {
     put_named(large.head, large.key, bytes, &part_);
   }
-  if (large.brake != nullptr && !bytes.empty()) large.brake->advance(bytes.size());
+  if (!bytes.empty()) large.brake->advance(bytes.size());
   if (step == Step::kEnd) large_.reset();
   return !bytes.empty();
 }
