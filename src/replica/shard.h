@@ -224,11 +224,11 @@ class Shard final : private ReplicaOwner {
   bool failed() const { return !failure_.ok(); }
   // Bytes logged and not committed.
   uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
-  // Nothing more should be written: too much is not committed, the log has no room, or a member
-  // or a copy has to catch up.
+  // Nothing more should be written: too much is not committed, the log has no room, memory is
+  // being freed, or a member or a copy has to catch up.
   bool wants_pause() const {
     return slowed_ || uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause() ||
-           brakes_.hold();
+           memory_behind || brakes_.hold();
   }
   // Of what this replica wrote as primary. Who ends a command adds its trace.
   WriteTraces& traces() { return traces_; }
@@ -248,8 +248,8 @@ class Shard final : private ReplicaOwner {
   // The search indexes have work left that must not grow. Clients and moves wait for it. Expiry and
   // eviction do not, because they only take away, and others may be waiting for the memory.
   bool indexes_behind = false;
-  // Memory is far over its limit, and some is about to be free. A replica applies nothing
-  // meanwhile.
+  // Memory is far over its limit, and some is about to be free. Meanwhile a replica applies
+  // nothing, and the writers of a primary wait.
   bool memory_behind = false;
 
  private:

@@ -49,6 +49,15 @@ uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 
 // A new primary must not be held up, because its clients wait for it.
 bool is_replica(const Shard& shard) { return shard.replica()->core().role() != Role::kPrimary; }
 
+// Whether a primary's memory grows although commands that add data wait. Slots may be moving here,
+// and a command that removes from a hash or set makes new pages too.
+bool grows_anyway(Shard& shard) {
+  const PartStore& parts = shard.keyspace().parts();
+  if (!shard.serves() || !shard.cold_values().supported()) return false;
+  return shard.keyspace().catalog().holdings().part.role == MovePart::kPulls ||
+         parts.changed_page_bytes() > parts.share() / kCheckpointShare;
+}
+
 // An undo leaves new pages in a value that counts as unchanged, so no checkpoint would write them.
 void write_undone_pages(Shard& shard) {
   Keyspace& keyspace = shard.keyspace();
@@ -408,15 +417,15 @@ bool MemoryLimit::shorten_backlog(const Used& used) {
   return waits;
 }
 
-// What a replica applies cannot be refused, and leaves memory only after a checkpoint.
-void MemoryLimit::hold_up_replicas(uint64_t used, uint64_t freed) {
+// What these shards take in cannot be refused, and leaves memory only after a checkpoint.
+void MemoryLimit::hold_up_shards(uint64_t used, uint64_t freed) {
   constexpr uint64_t kMuchFreed = 256 << 10;  // Less may be only what clients have just read.
   const uint64_t limit = stretched();
   if (limit == 0 || used <= limit + limit / 16 || exhausted_ || evicts()) return;
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
     Checkpoint& checkpoint = shard.checkpoint();
-    if (!is_replica(shard) || shard.failed()) continue;
+    if (!(is_replica(shard) || grows_anyway(shard)) || shard.failed()) continue;
     if (freed < kMuchFreed && shard.commit_seq() > checkpoint.finished_seq()) checkpoint.start();
     if (freed >= kMuchFreed || checkpoint.goes_on()) shard.memory_behind = true;
   }
@@ -454,8 +463,8 @@ void MemoryLimit::stretch(uint64_t used) {
 
 void MemoryLimit::relieve() {
   const uint64_t limit = bytes();
-  share_among_shards();
   for (const auto& hosted : hosted_) hosted->shard.memory_behind = false;
+  share_among_shards();
   const Used found = limit > 0 ? host_.used(low_mark(limit)) : Used();
   work_behind_ = shorten_backlog(found) || commits_lag(found);
   uint64_t used = found.data + found.padding;
@@ -483,7 +492,7 @@ void MemoryLimit::relieve() {
   full_ = over_ && (stretch_ > 0 || used - std::min(used, found.padding) > limit);
   far_over_ = full_ && (stretch_ > 0 || used > limit + index_slack(limit));
   frees_ = freed > 0;
-  hold_up_replicas(used, freed);
+  hold_up_shards(used, freed);
   host_.compact(used);
   const auto has_work = [](const auto& hosted) {
     return hosted->owed > 0 || hosted->shard.memory_behind;

@@ -153,7 +153,7 @@ class MemoryLimit {
   void share_among_shards();
   bool commits_lag(const Used& used) const;
   bool shorten_backlog(const Used& used);
-  void hold_up_replicas(uint64_t used, uint64_t freed);
+  void hold_up_shards(uint64_t used, uint64_t freed);
   void look_soon();
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t used, bool* exhausted);

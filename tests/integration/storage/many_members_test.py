@@ -2,13 +2,18 @@
 
 The fixtures check that each server's resident memory keeps its bound, also at a start.
 """
+import contextlib
 import random
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from fixtures import chance
+from fixtures.backups import holdfast
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.group import Group
-from fixtures.harness import Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
 from fixtures.moves import moves, ordered
 
 COUNT = 100_000  # 25 MB
@@ -30,6 +35,40 @@ def pairs(names, value):
 def fill_set(client, key="s", count=COUNT):
     for first in range(0, count, 2500):
         check_equal(client("SADD", key, *members(first, 2500)), 2500)
+
+
+def long_members(numbers):
+    return [b"%08d" % number * 250 for number in numbers]
+
+
+def fill_with_long_members(client, key, count):
+    for first in range(0, count, 500):
+        check_equal(client("SADD", key, *long_members(range(first, first + 500))), 500)
+
+
+def fill_with_long_values(client, key, count):
+    for first in range(0, count, 500):
+        check_equal(client("HSET", key, *pairs(fields(first, 500), b"v" * 2000)), 500)
+
+
+@contextlib.contextmanager
+def repeating(port, *steps):
+    """Meanwhile each step is called again and again, with a client and a generator of its own."""
+    ends = threading.Event()
+
+    def repeat(step, generator):
+        with Client(port, timeout=120) as client:
+            while not ends.is_set():
+                step(client, generator)
+
+    with ThreadPoolExecutor(len(steps)) as pool:
+        running = [pool.submit(repeat, step, chance.generator("step")) for step in steps]
+        try:
+            yield
+        finally:
+            ends.set()
+        for each in running:
+            each.result()
 
 
 def bare(client, *words):
@@ -109,6 +148,33 @@ def test_cleaning_behind_scattered_changes_keeps_the_bound():
             check_equal(c.pipeline([("SREM", "s", *names), ("SADD", "s", *names)]), [2500] * 2)
 
 
+def test_removals_wait_for_the_checkpoint_that_writes_their_pages():
+    def remove(first):
+        with server.client(timeout=120) as client:
+            removals = [("HDEL", "h", *fields(first + i, 50)) for i in range(0, 1000, 50)]
+            return sum(client.pipeline(removals))
+
+    with Server(LIMIT) as server, server.client(timeout=60) as c, ThreadPoolExecutor(8) as pool:
+        fill_with_long_values(c, "h", 40_000)
+        check_equal(sum(pool.map(remove, range(0, 8000, 1000))), 8000)
+
+
+def test_writers_are_not_refused_for_the_pages_that_a_backup_keeps(tmp_path):
+    def change(client, generator):
+        names = long_members(generator.sample(range(10_000), 20))
+        check_equal([client("SREM", "s", *names), client("SADD", "s", *names)], [20, 20])
+
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        fill_with_long_members(c, "s", 10_000)
+        c("CONFIG", "SET", "maxmemory", 1)
+        wait_for("all pages to leave", lambda: c.error("SET", "k", 1).startswith("OOM"), 60)
+        memory = info(c)
+        stays = int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
+        c("CONFIG", "SET", "maxmemory", stays + (1 << 20))
+        with repeating(server.port, change, lambda client, _: client("SET", "other", 1)):
+            holdfast("backup", "--port", server.port, "--rate", "10mb", tmp_path / "backup")
+
+
 def test_replicas_take_turns_too():
     with Group(LIMIT) as group:
         primary = group.primary()
@@ -137,6 +203,29 @@ def test_a_set_moves_while_many_members_change():
             wait_for("the move to end", lambda: not moves(cluster), 120)
             check_equal(c("SMISMEMBER", "foo", *members(2500, 5000)), [0] * 2500 + [1] * 2500)
             check_equal(c("SCARD", "foo"), COUNT - 5000)
+
+
+def test_random_commands_keep_the_bound_while_their_values_move():
+    def any_command(client, generator):
+        count = generator.choice([1, 30, 100, 500])
+        numbers = generator.sample(range(10_000), count)
+        some, names = long_members(numbers), [b"f%d" % number for number in numbers]
+        client(*generator.choice([
+            ("SADD", "{foo}s", *some), ("SREM", "{foo}s", *some), ("SMISMEMBER", "{foo}s", *some),
+            ("SPOP", "{foo}s", count), ("HSET", "{foo}h", *pairs(names, some[0])),
+            ("HDEL", "{foo}h", *names), ("HMGET", "{foo}h", *names),
+            ("HRANDFIELD", "{foo}h", count),
+            ("HPEXPIRE", "{foo}h", 500, "FIELDS", count, *names)]))
+
+    with Cluster("cluster.move_rate=0", LIMIT, PATIENT, "gateway.retry_ms=100000", coordinators=1,
+                 storage=2, gateways=1, shards=2, replicas=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", 60) as c:
+            fill_with_long_members(c, "{foo}s", 10_000)
+            fill_with_long_values(c, "{foo}h", 10_000)
+        with repeating(cluster.ports["g1"], *[any_command] * 4):
+            ordered(cluster, "MOVE", 1, 12182)
+            wait_for("the move to end", lambda: not moves(cluster), 120)
 
 
 if __name__ == "__main__":
