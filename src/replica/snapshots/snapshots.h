@@ -15,10 +15,10 @@
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/brakes.h"
-#include "replica/catch_ups.h"
 #include "replica/checkpoint.h"
 #include "replica/cold_values.h"
 #include "replica/replica.h"
+#include "replica/snapshots/catch_ups.h"
 #include "store/keyspace.h"
 #include "store/log_position.h"
 

@@ -1,5 +1,5 @@
 // See catch_ups.h.
-#include "replica/catch_ups.h"
+#include "replica/snapshots/catch_ups.h"
 
 #include <algorithm>
 #include <limits>
