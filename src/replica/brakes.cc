@@ -13,7 +13,7 @@ bool Brake::is_on() const {
 
 bool Brake::copy_goes_on() const {
   constexpr int64_t kPatienceNs = 30'000'000'000;
-  return done_ > 0 && clock_.mono_ns() - advanced_ns_ < kPatienceNs;
+  return advanced_ns_ != 0 && clock_.mono_ns() - advanced_ns_ < kPatienceNs;
 }
 
 // Writers have a quarter of the budget at once.

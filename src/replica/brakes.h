@@ -13,7 +13,7 @@
 
 namespace holdfast {
 
-// Holds while its copy goes on with large values, and until it is destroyed.
+// Holds while its copy goes on with large values, and until it is released or destroyed.
 class Brake {
  public:
   // Writers may log `budget` bytes while the copy does `total`.
@@ -24,6 +24,8 @@ class Brake {
   void advance(uint64_t bytes);
   // Writers have logged so many bytes more.
   void wrote(uint64_t bytes) { written_ += bytes; }
+  // The copy has read everything, and only the log behind it is left. Nobody is held up for that.
+  void release() { total_ = 0; }
   bool holds() const { return written_ > allowed() && is_on(); }
   // Whether the copy has worked on a large value lately, so that it can be expected to end.
   bool copy_goes_on() const;
@@ -33,8 +35,8 @@ class Brake {
   uint64_t allowed() const;
 
   Clock& clock_;
-  const uint64_t budget_, total_;
-  uint64_t done_ = 0, written_ = 0;
+  const uint64_t budget_;
+  uint64_t total_, done_ = 0, written_ = 0;
   int64_t advanced_ns_ = 0;
 };
 

@@ -331,6 +331,7 @@ void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object) {
   const uint64_t share = shard_.keyspace().parts().limit() / kShareOfLimit;
   paging_->brake =
       shard_.brakes().begin_own(share == 0 ? kMostHeld : std::min(share, kMostHeld), bytes);
+  paging_->brake->advance(0);  // Its first reads already take memory.
   if (object.type() == ObjectType::kStream) {
     const Stream& stream = Stream::of(object);
     add(Effect::put_value(db, key, encode_groups(stream), 0));

@@ -160,6 +160,7 @@ ShardReader::Verdict SnapshotSender::take(DbId db, const Object& object) {
     }
     records_.emplace(value, &last_number_, later(&SnapshotSender::gather_later));
     records_of_ = {db, std::string(object.key())};
+    brake_->advance(0);  // Its first reads already take memory.
     return kLast;
   }
   const auto* changes = sends_parts_ ? changes_of(object) : nullptr;

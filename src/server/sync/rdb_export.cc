@@ -79,8 +79,10 @@ bool RdbExport::take(std::string* out) {
     }
   }
   const bool ends = db_ == kDbCount && !large_;
-  if (ends) brakes_.clear();
-  if (ends) part_.push_back(kEnd);
+  if (ends) {
+    for (const auto& [shard, brake] : brakes_) brake->release();
+    part_.push_back(kEnd);
+  }
   crc_ = crc64(part_, crc_);
   if (ends) put_fixed(part_, crc_);
   out->append(part_);

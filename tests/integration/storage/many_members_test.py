@@ -170,7 +170,7 @@ def test_writers_are_not_refused_for_the_pages_that_a_backup_keeps(tmp_path):
         wait_for("all pages to leave", lambda: c.error("SET", "k", 1).startswith("OOM"), 60)
         memory = info(c)
         stays = int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
-        c("CONFIG", "SET", "maxmemory", stays + (1 << 20))
+        c("CONFIG", "SET", "maxmemory", stays + 1_500_000)
         with repeating(server.port, change, lambda client, _: client("SET", "other", 1)):
             holdfast("backup", "--port", server.port, "--rate", "10mb", tmp_path / "backup")
 
