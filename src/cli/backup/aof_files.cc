@@ -1,6 +1,7 @@
 // See aof_files.h.
 #include "cli/backup/aof_files.h"
 
+#include <chrono>
 #include <deque>
 #include <filesystem>
 #include <fstream>
@@ -37,6 +38,44 @@ Result<fs::path> find_manifest(const fs::path& directory) {
   return found;
 }
 
+// Redis 7 keeps the parts of its log in a directory of any name beside the dump.
+std::vector<fs::path> logs_beside(const fs::path& dump) {
+  std::error_code error;
+  std::vector<fs::path> logs;
+  const fs::path directory = dump.has_parent_path() ? dump.parent_path() : ".";
+  for (const auto& entry : fs::directory_iterator(directory, error)) {
+    if (entry.path().extension() == ".aof") logs.push_back(entry.path());
+    for (const auto& part : fs::directory_iterator(entry.path(), error)) {
+      const fs::path kind = part.path().stem().extension(), form = part.path().extension();
+      if ((kind == ".base" || kind == ".incr") && (form == ".aof" || form == ".rdb")) {
+        logs.push_back(part.path());
+      }
+    }
+  }
+  return logs;
+}
+
+// A Redis that shuts down writes its dump last, but a copy of both files may have another order.
+Status check_not_outdated(const fs::path& dump) {
+  constexpr std::chrono::seconds kSameMoment{2};
+  if (dump.extension() != ".rdb" || dump.stem().extension() == ".base") return {};
+  std::error_code error;
+  const fs::file_time_type saved = fs::last_write_time(dump, error);
+  if (error) return {};
+  for (const fs::path& log : logs_beside(dump)) {
+    if (fs::file_size(log, error) == 0 || error) continue;
+    if (fs::last_write_time(log, error) <= saved + kSameMoment) continue;
+    const fs::path kind = log.stem().extension();
+    const fs::path whole = kind == ".base" || kind == ".incr" ? log.parent_path() : log;
+    return Status::invalid(log.string() +
+                           " is newer, so this dump may lack the last writes. Import " +
+                           whole.string() +
+                           " instead, or have Redis SAVE first. To import the dump all the same, "
+                           "copy it to another directory");
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::vector<std::string>> read_manifest(std::string_view text) {
@@ -66,7 +105,10 @@ Result<std::vector<std::string>> read_manifest(std::string_view text) {
 
 Result<std::vector<std::string>> files_of_redis(const std::string& path) {
   std::error_code error;
-  if (path == "-" || !fs::is_directory(path, error)) return std::vector<std::string>{path};
+  if (path == "-" || !fs::is_directory(path, error)) {
+    if (const Status current = check_not_outdated(path); !current.ok()) return current;
+    return std::vector<std::string>{path};
+  }
   // A part of a backup may have lost its manifest.
   const fs::path of_part = fs::path(path) / "appendonly.aof.manifest";
   const bool is_lost = !fs::exists(of_part, error) && fs::exists(path + "/points", error);

@@ -19,6 +19,7 @@ inline constexpr std::string_view kPartManifest =
 Result<std::vector<std::string>> read_manifest(std::string_view text);
 
 // `path`: a dump or append-only file, a directory with a manifest, or Redis's dir with that in it.
+// A dump is refused if an append-only log beside it is newer.
 Result<std::vector<std::string>> files_of_redis(const std::string& path);
 
 }  // namespace holdfast
