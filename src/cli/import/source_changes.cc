@@ -12,6 +12,8 @@
 #include "cli/key_scan.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
+#include "resp/command_table.h"
+#include "server/all_commands.h"
 #include "store/glob.h"
 
 namespace holdfast {
@@ -19,6 +21,36 @@ namespace {
 
 constexpr int kChecksUntilMute = 3;
 constexpr const char* kFlushed = "a database was flushed or swapped";
+
+// Each letter of notify-keyspace-events switches on a class of events. A class is named here by the
+// ACL category of its commands; there is none for a command that is unknown.
+uint32_t class_of_command(std::string_view name) {
+  const Command* command = all_commands().find_full(name);
+  if (command == nullptr || !command->has(kWrite)) return 0;
+  if (name == "getex" || name == "getdel") return kCatKeyspace;
+  if (name == "sort") return kCatList;
+  const uint32_t categories = command->spec.categories;
+  if ((categories & (kCatBitmap | kCatHyperLogLog)) != 0) return kCatString;
+  if ((categories & kCatGeo) != 0) return kCatSortedSet;
+  return categories & (kCatKeyspace | kCatString | kCatList | kCatSet | kCatSortedSet | kCatHash |
+                       kCatStream | kCatJson);
+}
+
+// The work of consumer groups has no events, so their streams are compared in any case.
+uint32_t class_due_after(std::string_view command) {
+  for (const char* eventless : {"xreadgroup", "xack", "xnack", "xclaim", "xautoclaim"}) {
+    if (command == eventless) return 0;
+  }
+  return class_of_command(command);
+}
+
+// Most events are named after a command, as "rename_from" and "xgroup-create" are.
+uint32_t class_of_event(std::string_view channel) {
+  std::string name(channel.substr(channel.find(':') + 1));
+  name.resize(std::min(name.size(), name.find('_')));
+  std::ranges::replace(name, '-', '|');
+  return name == "zincr" ? uint32_t{kCatSortedSet} : class_of_command(name);
+}
 
 }  // namespace
 
@@ -97,6 +129,7 @@ Status SourceChanges::take(size_t primary, Change change, std::span<const std::s
   if (change.flushes) return Status::unavailable(kFlushed);
   if (!change.keys.empty() && !change.maybe_expiry) {
     watched.heard = true;
+    if (!replicates) watched.heard_classes |= class_of_event(words[2]);
     if (watched.unheard_checks >= kChecksUntilMute)
       return Status::unavailable("it now sends events");
   }
@@ -139,6 +172,7 @@ Status SourceChanges::check() {
 Status SourceChanges::check(Watched& watched, const std::string& info) {
   std::string flushes;
   uint64_t infos = 0;
+  const bool has_events = watched.feed != nullptr && !watched.feed->replicates();
   for (const auto& [name, value] : info_fields(info)) {
     if (name == "master_link_status" && value != "up") {
       return Status::unavailable(
@@ -147,7 +181,15 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
     if (!name.starts_with("cmdstat_")) continue;
     const std::string_view counted = value.substr(0, value.find(','));  // "calls=3"
     const std::string_view calls = counted.substr(counted.find('=') + 1);
-    if (name == "cmdstat_info") (void)parse_number(calls, &infos);
+    const std::string command = lower_case(name.substr(name.find('_') + 1));
+    uint64_t count = 0;
+    (void)parse_number(calls, &count);
+    if (command == "info") infos = count;
+    if (!watched.had_events) {
+      watched.calls[command] = count;
+    } else if (count != watched.calls[command]) {
+      watched.due_classes |= class_due_after(command);
+    }
     if (name == "cmdstat_flushall" || name == "cmdstat_flushdb" || name == "cmdstat_swapdb") {
       if (calls != "0") flushes.append(name).append(calls);
     }
@@ -172,7 +214,6 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   }
   // Flushes and swaps send no event, so only their counts tell of them. Each check is an INFO: if
   // that count has not grown, then the counts are missing, or were reset.
-  const bool has_events = watched.feed != nullptr && !watched.feed->replicates();
   if (std::exchange(watched.infos, infos) >= infos && has_events) may_have_missed_ = true;
   // A Holdfast sends no event for the messages of a feed, and a gateway does not count the flushes
   // and swaps that came through another.
@@ -294,7 +335,8 @@ bool SourceChanges::needs_events() const {
 bool SourceChanges::hears_all() const {
   return !may_have_missed_ && !may_miss_writes() &&
          std::ranges::all_of(watched_, [](const Watched& watched) {
-           return watched.feed != nullptr && (watched.heard || watched.unheard_checks == 0);
+           return watched.feed != nullptr && (watched.heard || watched.unheard_checks == 0) &&
+                  (watched.due_classes & ~watched.heard_classes) == 0;
          });
 }
 

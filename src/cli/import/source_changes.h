@@ -82,7 +82,10 @@ class SourceChanges {
     uint64_t infos = 0;                     // its count of INFO commands
     bool had_events = false;                // The node was subscribed to at the last check.
     bool heard = false;                     // The node's feed has named a client's write.
-    int unheard_checks = 0;                 // since its counter first showed one
+    std::map<std::string, uint64_t> calls;  // of each command, at the first check with events
+    // The classes of events that its commands have called for since then, and those that have come.
+    uint32_t due_classes = 0, heard_classes = 0;
+    int unheard_checks = 0;  // since its counter first showed one
     // What its feed has named since the last check, of the keys that are imported.
     bool named_write = false;
     std::optional<DbKey> deleted;
