@@ -5,6 +5,8 @@
 // nothing is lost. If Sentinels watch the Redis, they are the ones that promote the server. They
 // may promote the Redis again only once it replicates the server.
 
+#include <fmt/format.h>
+
 #include <csignal>
 #include <cstdio>
 #include <memory>
@@ -14,7 +16,9 @@
 
 #include "base/clock.h"
 #include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "cli/document_comparison.h"
+#include "cli/import/definitions.h"
 #include "cli/sentinels.h"
 #include "cli/settings_comparison.h"
 #include "cli/shard_finder.h"
@@ -22,6 +26,7 @@
 #include "cli/tools.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
+#include "search/definition.h"
 
 namespace holdfast {
 namespace {
@@ -146,6 +151,7 @@ class CutOver {
     if (status.ok()) status = check_settings();
     if (status.ok()) status = wait_for_all();
     if (status.ok()) status = survey_documents();
+    if (status.ok()) status = check_indexes();
     if (status.ok()) status = sentinels_.prepare(command_.source, ours_);
     // Behind a new copy the stream takes a moment to begin: nobody is to wait for that.
     if (status.ok()) status = wait_for_all();
@@ -163,10 +169,11 @@ class CutOver {
     if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});
     if (!status.ok()) return gave_ ? status : with_what_stays(status);
     RespClient& master = promoted_ == nullptr ? ours_ : *promoted_;
-    const Status takes = done(master.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
-                              "this server has taken over, but refuses writes");
+    Status takes = done(master.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
+                        "this server has taken over, but refuses writes");
     say("this server has all the data{}; writes were paused for {} ms",
         takes.ok() ? " and accepts writes" : "", ms);
+    if (const Status created = create_indexes(master); takes.ok()) takes = created;
     status = sentinels_.wait_until_all_agree();
     if (status.ok() && sentinels_.count() > 0) {
       say("all {} Sentinels name this server as the master", sentinels_.count());
@@ -257,6 +264,54 @@ class CutOver {
     return unless_accepted(where_ + " has users or settings that its clients would miss." + lacking,
                            "Run those commands, then CONFIG REWRITE (and ACL SAVE if there is an "
                            "ACL file)");
+  }
+
+  // A copy lacks the indexes, and a replica cannot be given any, so they are made after the switch.
+  Status check_indexes() {
+    Status status = search_.add_indexes(theirs_);
+    if (status.ok()) status = search_.add_aliases(theirs_);
+    if (!status.ok()) return Status::unavailable(where_ + ": " + status.message());
+    std::erase_if(search_.indexes, [this](const auto& index) {
+      const std::vector<std::string_view> words(index.second.begin(), index.second.end());
+      const Status parsed = search::Definition::parse(index.first, words).status();
+      if (parsed.ok()) return false;
+      search_.missing.push_back(
+          fmt::format("the index {}: {}", quoted(index.first, kQuotedBytes), parsed.message()));
+      return true;
+    });
+    std::erase_if(search_.aliases, [this](const auto& alias) {
+      if (search_.indexes.contains(alias.second)) return false;
+      search_.missing.push_back("the alias " + quoted(alias.first, kQuotedBytes));
+      return true;
+    });
+    if (search_.missing.empty()) return {};
+    return unless_accepted(
+        fmt::format("not all search indexes of {} can be copied. Left out:\n  {}", where_,
+                    fmt::join(search_.missing, "\n  ")),
+        "Drop what you do not need there, and create the rest here afterwards");
+  }
+
+  Status create_indexes(RespClient& master) const {
+    std::vector<std::vector<std::string>> commands;
+    for (const auto& [name, arguments] : search_.indexes) {
+      commands.push_back({"FT._CREATEIFNX", name});
+      commands.back().append_range(arguments);
+    }
+    for (const auto& [alias, index] : search_.aliases) {
+      commands.push_back({"FT.ALIASUPDATE", alias, index});
+    }
+    std::string lacking;
+    for (const std::vector<std::string>& words : commands) {
+      const Status made = done(master.ask(words), quoted(words[1], kQuotedBytes));
+      if (!made.ok()) lacking += "\n  " + made.message();
+    }
+    if (!lacking.empty()) {
+      return Status::unavailable(
+          "this server has taken over, but lacks these indexes or aliases; create them:" + lacking);
+    }
+    if (!search_.indexes.empty()) say("search indexes: {}", search_.indexes.size());
+    if (search_.hides_aliases) say("{}, if it has any", IndexList::kHiddenAliases);
+    return {};
   }
 
   // With --accept, the flaw is only mentioned.
@@ -474,6 +529,7 @@ class CutOver {
   const std::string where_;
   const CutOverCommand command_;
   Sentinels sentinels_;
+  IndexList search_;  // of the Redis, as far as this server can have them
   std::optional<DocumentComparison> documents_;  // empty: the survey has failed
   std::unique_ptr<RespClient> promoted_;         // replaces ours_, which a Sentinel has closed
   WriteBarrier barrier_{theirs_, prober_};

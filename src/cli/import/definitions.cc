@@ -1,20 +1,22 @@
 // See definitions.h.
 #include "cli/import/definitions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <initializer_list>
+#include <set>
 #include <string_view>
 #include <utility>
 
 #include "base/text/quoted.h"
 #include "cli/wait.h"
+#include "node/info_reply.h"
+#include "resp/command_table.h"
 #include "resp/protocol/refusals.h"
 
 namespace holdfast {
 namespace {
-
-constexpr const char* kNameIsTaken =
-    "because the target has another of that name; delete that one, or add --exact";
 
 std::string word_of_info(const RespValue& value) {
   return value.type == ':' ? std::to_string(value.number) : value.text;
@@ -61,6 +63,29 @@ Result<std::string> try_definition(RespClient& target, std::vector<std::string> 
   return with_context(command[0], answer.value().status());
 }
 
+// A server that answers with the error `none` has nothing to list. Any other refusal gets a line.
+Result<RespValue> ask_for_list(RespClient& server, const std::vector<std::string>& command,
+                               std::vector<std::string>* missing,
+                               std::string_view none = kUnknownPrefix) {
+  Result<RespValue> answer = server.ask(command);
+  if (!answer.ok() || !answer.value().error()) return answer;
+  const std::string& error = answer.value().text;
+  const Status refusal = with_context(command[0], answer.value().status());
+  if (refusal.code() == Code::kUnavailable) return refusal;
+  if (!error.starts_with(none)) {
+    missing->push_back("whatever " + command[0] + " would list, which is refused with " + error);
+  }
+  return answer;
+}
+
+// The name of the index that this name or alias stands for; empty if there is none.
+Result<std::string> ask_index_name(RespClient& server, const std::string& name) {
+  const Result<RespValue> info = server.ask({"FT.INFO", name});
+  if (!info.ok()) return info.status();
+  if (invites_retry(info.value().text)) return with_context("FT.INFO", info.value().status());
+  return info.value().field("index_name").text;
+}
+
 }  // namespace
 
 std::vector<std::string> index_arguments(const RespValue& info) {
@@ -92,39 +117,69 @@ std::vector<std::string> index_arguments(const RespValue& info) {
   return words;
 }
 
-Status Definitions::update(SourceNodes& source) {
-  const Result<RespClient*> client = target_.client(0);
-  if (!client.ok()) return client.status();
-  missing_.clear();
-  ByName libraries, indexes;
+Status IndexList::add_indexes(RespClient& server) {
+  const Result<RespValue> names = ask_for_list(server, {"FT._LIST"}, &missing);
+  if (!names.ok()) return names.status();
+  for (const RespValue& name : names.value().elements) {
+    if (indexes.contains(name.text)) continue;
+    const Result<RespValue> info = ask_for_list(server, {"FT.INFO", name.text}, &missing);
+    if (!info.ok()) return info.status();
+    if (!info.value().error()) indexes.emplace(name.text, index_arguments(info.value()));
+  }
+  return {};
+}
+
+// Only Redis 8.10 and later list aliases. Elsewhere, the counts of commands may show that some
+// exist.
+Status IndexList::add_aliases(RespClient& server) {
+  for (const auto& [name, arguments] : indexes) {
+    const Result<RespValue> listed = server.ask({"FT.ALIASLIST", name});
+    if (!listed.ok()) return listed.status();
+    for (const RespValue& alias : listed.value().elements) aliases[alias.text] = name;
+    if (!listed.value().error()) continue;
+    hides_aliases = true;
+    const Result<RespValue> info = server.ask({"INFO", "commandstats"});
+    if (!info.ok()) return info.status();
+    const std::string counts = lower_case(info.value().text);
+    if (counts.contains("cmdstat_ft.aliasadd:") || counts.contains("cmdstat_ft.aliasupdate:")) {
+      missing.push_back(fmt::format("aliases, because {}", kHiddenAliases));
+    }
+    break;
+  }
+  return {};
+}
+
+Status Definitions::update(SourceNodes& source, bool keys_are_in) {
   Status status;
+  if (keys_are_in || !awaits_keys_) {
+    awaits_keys_ = false;
+    status = update_feeds_and_devices(source.primaries().front()->client, keys_are_in);
+    awaits_keys_ = status.ok() && !keys_are_in;
+  }
+  const Result<RespClient*> client = status.ok() ? target_.client(0) : status;
+  if (!client.ok()) return client.status();
+  missing_ = missing_feeds_and_devices_;
+  const bool with_indexes = target_.databases().has(0);
+  ByName libraries;
+  IndexList search;
   for (SourceNodes::Node* node : source.primaries()) {
     if (status.ok()) status = list_libraries(node->client, &libraries);
-    if (status.ok() && with_indexes_) status = SourceNodes::select(*node, 0);
-    if (status.ok() && with_indexes_) status = list_indexes(node->client, &indexes);
+    if (status.ok() && with_indexes) status = SourceNodes::select(*node, 0);
+    if (status.ok() && with_indexes) status = search.add_indexes(node->client);
+    if (status.ok() && with_indexes) status = search.add_aliases(node->client);
   }
   if (status.ok()) status = update_libraries(libraries, *client.value());
-  if (status.ok() && with_indexes_) status = update_indexes(indexes, *client.value());
+  if (status.ok() && with_indexes) status = update_indexes(search.indexes, *client.value());
+  if (status.ok() && with_indexes) status = update_aliases(search.aliases, *client.value());
+  hides_aliases_ = search.hides_aliases;
+  missing_.append_range(search.missing);
   std::ranges::sort(missing_);
   missing_.erase(std::ranges::unique(missing_).begin(), missing_.end());
   return status;
 }
 
-// A server that lacks the command has nothing to list.
-Result<RespValue> Definitions::list(RespClient& server, const Words& command) {
-  Result<RespValue> answer = server.ask(command);
-  if (!answer.ok() || !answer.value().error()) return answer;
-  const std::string& error = answer.value().text;
-  const Status refusal = with_context(command[0], answer.value().status());
-  if (refusal.code() == Code::kUnavailable) return refusal;
-  if (!error.starts_with(kUnknownPrefix)) {
-    missing_.push_back("whatever " + command[0] + " would list, which is refused with " + error);
-  }
-  return answer;
-}
-
 Status Definitions::list_libraries(RespClient& server, ByName* found) {
-  const Result<RespValue> all = list(server, {"FUNCTION", "LIST", "WITHCODE"});
+  const Result<RespValue> all = ask_for_list(server, {"FUNCTION", "LIST", "WITHCODE"}, &missing_);
   if (!all.ok()) return all.status();
   for (const RespValue& library : all.value().elements) {
     found->try_emplace(library.field("library_name").text,
@@ -133,16 +188,15 @@ Status Definitions::list_libraries(RespClient& server, ByName* found) {
   return {};
 }
 
-Status Definitions::list_indexes(RespClient& server, ByName* found) {
-  const Result<RespValue> names = list(server, {"FT._LIST"});
-  if (!names.ok()) return names.status();
-  for (const RespValue& name : names.value().elements) {
-    if (found->contains(name.text)) continue;
-    const Result<RespValue> info = list(server, {"FT.INFO", name.text});
-    if (!info.ok()) return info.status();
-    if (!info.value().error()) found->emplace(name.text, index_arguments(info.value()));
-  }
-  return {};
+// The libraries and indexes of a target may serve databases that are not imported.
+bool Definitions::may_delete(int kind, const std::string& name) const {
+  return target_.databases().only < 0 ? target_.may_overwrite(kind, name)
+                                      : target_.has_brought(kind, name);
+}
+
+std::string Definitions::name_is_taken() const {
+  return fmt::format("because the target has another of that name; delete that one{}",
+                     target_.is_exact() ? "" : ", or add --exact");
 }
 
 Status Definitions::delete_unwanted(int kind, const ByName& there, const ByName& wanted,
@@ -151,11 +205,11 @@ Status Definitions::delete_unwanted(int kind, const ByName& there, const ByName&
   std::erase_if(of_libraries ? libraries_ : indexes_,
                 [&](const auto& each) { return !wanted.contains(each.first); });
   for (const auto& [name, arguments] : there) {
-    if (wanted.contains(name) || (!exact_ && !target_.has_brought(kind, name))) continue;
+    if (wanted.contains(name) || !may_delete(kind, name)) continue;
     const Words command =
         of_libraries ? Words{"FUNCTION", "DELETE", name} : Words{"FT._DROPINDEXIFX", name};
     Status deleted = client.ask_ok(command).status();
-    if (deleted.ok()) deleted = target_.note_definition(kind, name, false);
+    if (deleted.ok()) deleted = target_.note_brought(kind, name, false);
     if (!deleted.ok()) return deleted;
   }
   return {};
@@ -170,11 +224,19 @@ Status Definitions::update_libraries(const ByName& wanted, RespClient& client) {
   for (const auto& [name, code] : wanted) {
     const std::string what = "the library " + quoted(name, kQuotedBytes) + ", ";
     const Words& found = there[name];
-    if (!found.empty() && found != code && !target_.may_overwrite(Ledger::kLibraries, name)) {
-      missing_.push_back(what + kNameIsTaken);
+    const bool differs = !found.empty() && found != code;
+    if (differs && libraries_.contains(name) && found != libraries_[name]) {
+      libraries_.erase(name);  // Another client has replaced it.
+      status = target_.note_brought(Ledger::kLibraries, name, false);
+      if (!status.ok()) return status;
+    }
+    const bool may_overwrite = target_.may_overwrite(Ledger::kLibraries, name);
+    if (differs && !may_overwrite) {
+      missing_.push_back(what + name_is_taken());
       continue;
     }
-    if (found != code) status = target_.note_definition(Ledger::kLibraries, name, true);
+    if (found != code || may_overwrite)
+      status = target_.note_brought(Ledger::kLibraries, name, true);
     if (!status.ok()) return status;
     const Result<std::string> refusal =
         found == code ? std::string()
@@ -185,15 +247,17 @@ Status Definitions::update_libraries(const ByName& wanted, RespClient& client) {
       continue;
     }
     missing_.push_back(what + "refused with " + refusal.value());
-    if (found.empty()) status = target_.note_definition(Ledger::kLibraries, name, false);
+    if (found.empty()) status = target_.note_brought(Ledger::kLibraries, name, false);
     if (!status.ok()) return status;
   }
   return {};
 }
 
 Status Definitions::update_indexes(const ByName& wanted, RespClient& client) {
-  ByName there;
-  Status status = list_indexes(client, &there);
+  IndexList listed;
+  Status status = listed.add_indexes(client);
+  ByName& there = listed.indexes;
+  missing_.append_range(listed.missing);
   if (status.ok()) status = delete_unwanted(Ledger::kIndexes, there, wanted, client);
   if (!status.ok()) return status;
   for (const auto& [name, arguments] : wanted) {
@@ -224,10 +288,11 @@ Result<std::string> Definitions::create_index(const std::string& name, const Wor
     const Result<std::string> refusal = try_definition(client, create, arguments);
     if (!refusal.ok()) return refusal;
     if (!refusal.value().empty()) return std::string();
-    if (!target_.may_overwrite(Ledger::kIndexes, name)) return std::string(kNameIsTaken);
+    if (!target_.may_overwrite(Ledger::kIndexes, name)) return name_is_taken();
   }
-  const bool brings = there == nullptr || differs;  // An equal one may be another client's.
-  Status status = brings ? target_.note_definition(Ledger::kIndexes, name, true) : Status();
+  // An equal one may be another client's.
+  const bool brings = there == nullptr || target_.may_overwrite(Ledger::kIndexes, name);
+  Status status = brings ? target_.note_brought(Ledger::kIndexes, name, true) : Status();
   if (status.ok() && differs) status = client.ask_ok({"FT._DROPINDEXIFX", name}).status();
   const Result<std::string> refusal =
       status.ok() ? try_definition(client, create, arguments) : status;
@@ -236,8 +301,148 @@ Result<std::string> Definitions::create_index(const std::string& name, const Wor
     indexes_[name] = arguments;
     return refusal;
   }
-  if (status = target_.note_definition(Ledger::kIndexes, name, false); !status.ok()) return status;
+  if (status = target_.note_brought(Ledger::kIndexes, name, false); !status.ok()) return status;
   return "refused with " + refusal.value() + "; create one of that name with FT.CREATE";
+}
+
+// Aliases and indexes share their names, also in the ledger.
+Status Definitions::update_aliases(const std::map<std::string, std::string>& wanted,
+                                   RespClient& client) {
+  Status status;
+  for (const auto& [alias, index] : aliases_) {
+    if (!status.ok() || wanted.contains(alias) || indexes_.contains(alias)) continue;
+    if (!target_.has_brought(Ledger::kIndexes, alias)) continue;
+    status = client.ask_ok({"FT._ALIASDELIFX", alias}).status();
+    if (status.ok()) status = target_.note_brought(Ledger::kIndexes, alias, false);
+  }
+  if (!status.ok()) return status;
+  std::erase_if(aliases_, [&](const auto& each) { return !wanted.contains(each.first); });
+  for (const auto& [alias, index] : wanted) {
+    const std::string what = "the alias " + quoted(alias, kQuotedBytes) + ", ";
+    const Result<std::string> found = ask_index_name(client, alias);
+    if (!found.ok()) return found.status();
+    const bool differs = !found.value().empty() && found.value() != index;
+    const bool is_replaced = aliases_.contains(alias) && found.value() != aliases_[alias];
+    const bool may_overwrite = target_.may_overwrite(Ledger::kIndexes, alias);
+    if (differs && (is_replaced || !may_overwrite)) {
+      missing_.push_back(what + name_is_taken());
+      continue;
+    }
+    if (found.value().empty() || may_overwrite) {
+      status = target_.note_brought(Ledger::kIndexes, alias, true);
+      if (!status.ok()) return status;
+    }
+    const Result<std::string> refusal =
+        found.value() == index ? std::string()
+                               : try_definition(client, {"FT.ALIASUPDATE"}, {alias, index});
+    if (!refusal.ok()) return refusal.status();
+    if (refusal.value().empty()) {
+      aliases_[alias] = index;
+      continue;
+    }
+    missing_.push_back(what + "refused with " + refusal.value());
+    if (found.value().empty()) status = target_.note_brought(Ledger::kIndexes, alias, false);
+    if (!status.ok()) return status;
+  }
+  return {};
+}
+
+// --- what only a Holdfast has ---
+
+Status Definitions::update_feeds_and_devices(RespClient& source, bool keys_are_in) {
+  missing_feeds_and_devices_.clear();
+  feeds_ = 0;
+  const Result<RespValue> info = source.ask({"INFO", "server"});
+  if (!info.ok() || info_field(info.value().text, "holdfast_version").empty()) return info.status();
+  const Result<RespClient*> client = target_.client(target_.databases().first());
+  Status status = client.ok() ? drop_feeds(*client.value()) : client.status();
+  if (status.ok() && target_.databases().only < 0) status = name_devices(source, *client.value());
+  if (!status.ok() || !keys_are_in) return status;
+  const auto feeds = ask_for_list(source, {"FEED", "LIST"}, &missing_feeds_and_devices_);
+  if (!feeds.ok()) return feeds.status();
+  std::set<std::string> seen;  // A cluster lists a feed once for each of its streams.
+  for (const RespValue& feed : feeds.value().elements) {
+    const bool is_wanted = target_.databases().has(static_cast<int>(feed.field("db").number));
+    if (status.ok() && is_wanted && seen.insert(feed.field("name").text).second) {
+      status = create_feed(feed);
+    }
+  }
+  return status;
+}
+
+// Groups have no devices, and say so with an error.
+Status Definitions::name_devices(RespClient& source, RespClient& client) {
+  const auto name_of = [](const RespValue& device) {
+    return device.elements.empty() ? device.text : device.field("name").text;
+  };
+  for (const auto& [command, kind] : {std::pair{"WAL", "WAL device"}, {"VOLUME", "volume"}}) {
+    const auto there = ask_for_list(source, {command, "LIST"}, &missing_feeds_and_devices_, "ERR ");
+    if (!there.ok()) return there.status();
+    if (there.value().elements.empty()) continue;
+    const Result<RespValue> here = client.ask({command, "LIST"});
+    if (!here.ok()) return here.status();
+    for (const RespValue& device : there.value().elements) {
+      if (std::ranges::contains(here.value().elements, name_of(device), name_of)) continue;
+      missing_feeds_and_devices_.push_back(
+          fmt::format("the {} {}; copy it with 'holdfast backup' and 'holdfast restore --devices'",
+                      kind, quoted(name_of(device), kQuotedBytes)));
+    }
+  }
+  return {};
+}
+
+// An earlier run may have come as far as to create them.
+Status Definitions::drop_feeds(RespClient& client) {
+  const Result<RespValue> feeds = client.ask({"FEED", "LIST"});
+  if (!feeds.ok()) return feeds.status();
+  Status status;
+  for (const RespValue& feed : feeds.value().elements) {
+    const std::string& name = feed.field("name").text;
+    if (!status.ok() || !target_.has_brought(Ledger::kFeeds, name)) continue;
+    status = client.ask_ok({"FEED", "DROP", name}).status();
+    if (status.ok()) status = target_.note_brought(Ledger::kFeeds, name, false);
+  }
+  return status;
+}
+
+// A feed makes its own streams, and a later run must not take those for another client's keys.
+Status Definitions::create_feed(const RespValue& feed) {
+  const std::string& name = feed.field("name").text;
+  const auto db = static_cast<int>(feed.field("db").number);
+  const auto ask_streams = [&]() -> Result<Words> {
+    const Result<RespClient*> client = target_.client(db);
+    const Result<RespValue> all =
+        client.ok() ? client.value()->ask({"FEED", "LIST"}) : client.status();
+    if (!all.ok()) return all.status();
+    Words streams;
+    for (const RespValue& one : all.value().elements) {
+      if (one.field("name").text == name) streams.push_back(one.field("stream").text);
+    }
+    return streams;
+  };
+  const Result<Words> before = ask_streams();
+  if (!before.ok()) return before.status();
+  const bool brings = before.value().empty();
+  Status status = brings ? target_.note_brought(Ledger::kFeeds, name, true) : Status();
+  const Result<RespClient*> client = status.ok() ? target_.client(db) : status;
+  if (!client.ok()) return client.status();
+  const Result<std::string> refusal = try_definition(
+      *client.value(), {"FEED", "CREATE"},
+      {name, "MATCH", feed.field("match").text, "MAXLEN", word_of_info(feed.field("maxlen")),
+       "VALUES", word_of_info(feed.field("values"))});
+  if (!refusal.ok()) return refusal.status();
+  if (!refusal.value().empty()) {
+    missing_feeds_and_devices_.push_back(
+        fmt::format("the feed {}, refused with {}", quoted(name, kQuotedBytes), refusal.value()));
+    return target_.note_brought(Ledger::kFeeds, name, false);
+  }
+  ++feeds_;
+  const Result<Words> streams = brings ? ask_streams() : Words();
+  if (!streams.ok()) return streams.status();
+  for (const std::string& stream : streams.value()) {
+    if (status.ok()) status = target_.note_brought(db, stream, true);
+  }
+  return status;
 }
 
 }  // namespace holdfast

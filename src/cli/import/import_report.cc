@@ -41,7 +41,8 @@ void ImportReport::print(bool only_checked, double seconds) const {
     say("indexes that keep their definitions, {}: {}", kAlreadyThere, fmt::join(kept_indexes, " "));
   }
   if (foreign_indexes) {
-    say("the search indexes of Redis are not imported: create them again with FT.CREATE");
+    say("left out the search indexes, whose format only Redis knows: create them again with "
+        "FT.CREATE");
   }
   if (commands > 0)
     say("{} {} commands of the append-only log", only_checked ? "read" : "replayed", commands);

@@ -26,7 +26,7 @@ struct NameTally {
 struct ImportReport {
   void leave_out(std::string_view why, std::string_view key);
   bool took_something() const { return keys + libraries + commands > 0; }
-  bool left_something_out() const { return !left_out.empty() || evicted > 0; }
+  bool left_something_out() const { return !left_out.empty() || foreign_indexes || evicted > 0; }
   // `only_checked`: the files were read, and nothing was sent.
   void print(bool only_checked, double seconds) const;
 

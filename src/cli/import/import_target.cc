@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "base/text/quoted.h"
 #include "cli/key_scan.h"
 #include "cli/value_comparison.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
 #include "resp/protocol/refusals.h"
+#include "store/glob.h"
 
 namespace holdfast {
 namespace {
@@ -24,6 +26,13 @@ uint64_t figure_of_info(std::string_view info, std::string_view name) {
   uint64_t figure = 0;
   (void)parse_number(info_field(info, name), &figure);
   return figure;
+}
+
+// A payload begins with its type. Those of hashes whose fields expire are among the newest.
+bool may_time_fields(const Backlog::Command& words) {
+  constexpr uint8_t kFirstTimedHash = 22;
+  if (words[0] == "RESTORE") return static_cast<uint8_t>(words[3][0]) >= kFirstTimedHash;
+  return equals_ignoring_case(words[0], "hpexpireat") || equals_ignoring_case(words[0], "hsetex");
 }
 
 }  // namespace
@@ -53,7 +62,11 @@ Status ImportTarget::connect() {
   held_bytes_ = 0;
   taken_.clear();
   reserved_.reset();
-  primary_ = finder_.at_primary(server_);
+  const ServerChoice before = std::exchange(primary_, finder_.at_primary(server_));
+  if (watch_ && (primary_.host != before.host || primary_.port != before.port)) {
+    read_watch(false);
+    watch_.emplace(primary_);
+  }
   auto client = connect_to(primary_);
   if (!client.ok()) return client.status();
   client_ = std::move(client.value());
@@ -70,6 +83,11 @@ Status ImportTarget::connect() {
     return take_answer_ ? take_answer_(key, answer) : note_write(key, answer);
   });
   return sender_->connect();
+}
+
+bool ImportTarget::excludes(std::string_view key) const {
+  return std::ranges::any_of(excluded_,
+                             [key](const std::string& each) { return glob_match(each, key); });
 }
 
 Result<std::string> ImportTarget::read_info() {
@@ -211,9 +229,9 @@ Status ImportTarget::save_ledger() {
   return status.ok() ? ask_marker("LTRIM", {first, "-1"}).status() : status;
 }
 
-Status ImportTarget::note_definition(int kind, std::string_view name, bool is_brought) {
-  HF_ASSERT(kind == Ledger::kLibraries || kind == Ledger::kIndexes);
-  is_brought ? ledger_.add(kind, name) : ledger_.remove(kind, name);
+Status ImportTarget::note_brought(int db, std::string_view name, bool is_brought) {
+  HF_ASSERT(held_.empty());
+  is_brought ? ledger_.add(db, name) : ledger_.remove(db, name);
   return save_ledger();
 }
 
@@ -251,17 +269,20 @@ Status ImportTarget::put(int db, std::span<const std::string_view> words) {
 Status ImportTarget::send_held() {
   if (held_.empty()) return {};
   Status status = settle();
+  if (status.ok()) status = look_for_others(false);
   std::string first_writes;
   for (auto& [key, words] : held_) {
     if (words[0] == "UNLINK" || has_brought(held_db_, key)) continue;
     FirstWrite::of(held_db_, words).append_to(&first_writes);
-    if (!exact_) words[0] == "SET" ? words.push_back("NX") : words.pop_back();
+    if (!may_overwrite(held_db_, key)) words[0] == "SET" ? words.push_back("NX") : words.pop_back();
   }
   if (status.ok()) status = announce(first_writes);
   sent_db_ = held_db_;
   std::vector<std::string_view> views;
   for (const auto& [key, words] : held_) {
     if (!status.ok() || (words[0] == "UNLINK" && !may_overwrite(sent_db_, key))) continue;
+    has_timed_fields_ = has_timed_fields_ || may_time_fields(words);
+    note_own_write(sent_db_, key, false);
     views.assign(words.begin(), words.end());
     status = sender_->add(databases_.at_target(sent_db_), views);
   }
@@ -292,7 +313,9 @@ Status ImportTarget::settle() {
   if (status.ok()) status = save_ledger();
   for (const std::string& key : std::exchange(taken_, {})) {
     if (!status.ok() || has_brought(sent_db_, key)) continue;
-    if (status = announce({}); !status.ok()) break;
+    status = announce({});
+    if (status.ok() && exact_) status = give_way({sent_db_, key});
+    if (!status.ok()) break;
     return Status::invalid(
         fmt::format("another client has written the key {} to database {} of the target, and the "
                     "source has it too; delete it there, or add --exact to overwrite it",
@@ -325,7 +348,9 @@ Result<bool> ImportTarget::clear(const DbKey& key) {
 Result<bool> ImportTarget::run(const DbKey& key, std::span<const Backlog::Command> commands) {
   HF_ASSERT(databases_.wants(key.db, key.name));
   constexpr size_t kMaxInTransaction = 4096;  // whose answers fit into any socket's buffers
-  if (const Status flushed = flush(); !flushed.ok()) return flushed;
+  Status ready = flush();
+  if (ready.ok()) ready = look_for_others(false);
+  if (!ready.ok()) return ready;
   if (!has_brought(key.db, key.name)) return false;
   std::vector<Backlog::Command> first_piece;
   if (reserved_ == key) {
@@ -337,6 +362,7 @@ Result<bool> ImportTarget::run(const DbKey& key, std::span<const Backlog::Comman
   while (!commands.empty()) {
     const auto some = commands.first(std::min(commands.size(), kMaxInTransaction));
     commands = commands.subspan(some.size());
+    note_transaction(key.db, key.name, some);
     const Result<RespValue> answer = sender_->run(databases_.at_target(key.db), key.name, some);
     const Status noted = answer.ok() ? note_answer(key.name, answer.value()) : answer.status();
     if (!noted.ok()) return noted;
@@ -347,15 +373,23 @@ Result<bool> ImportTarget::run(const DbKey& key, std::span<const Backlog::Comman
 
 Status ImportTarget::run_each(int db, const Transactions& transactions, BulkSender::OnAnswer take) {
   Status status = flush();
+  if (status.ok()) status = look_for_others(false);
   take_answer_ = std::move(take);
   for (const auto& [key, commands] : transactions) {
     if (!status.ok()) break;
     HF_ASSERT(has_brought(db, key));
+    note_transaction(db, key, commands);
     status = sender_->add(databases_.at_target(db), key, commands);
   }
   if (status.ok()) status = sender_->finish();
   take_answer_ = nullptr;
   return status;
+}
+
+void ImportTarget::note_transaction(int db, const std::string& key,
+                                    std::span<const Backlog::Command> commands) {
+  has_timed_fields_ = has_timed_fields_ || std::ranges::any_of(commands, may_time_fields);
+  note_own_write(db, key, true);
 }
 
 Status ImportTarget::select(int db) {

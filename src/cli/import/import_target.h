@@ -7,6 +7,10 @@
 // The ledger has a key from when it is written until it is deleted. So an import can always tell
 // what it has brought, or an earlier one has, from data that it must not touch.
 //
+// Once the first copy is done, the target may be put to use at any time. From then on it is
+// watched, and before each write the import looks whether another client has written what it would
+// undo. If so, it gives way: the call fails, and is_in_use() is true (target_guard.cc).
+//
 // After an error, replies may be unread: call connect() before anything else.
 #pragma once
 
@@ -15,16 +19,19 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "cli/import/backlog.h"
 #include "cli/import/bulk_sender.h"
 #include "cli/import/first_writes.h"
 #include "cli/import/ledger.h"
+#include "cli/import/target_watch.h"
 #include "cli/shard_finder.h"
 
 namespace holdfast {
@@ -57,18 +64,20 @@ class ImportTarget {
   using Transactions = std::map<std::string, std::vector<Backlog::Command>>;  // by key
   using TakeKeysOf = std::function<Status(int db, const std::vector<std::string>& keys)>;
 
-  // With `exact`, the import may also overwrite and delete what it has not brought.
+  // `excluded` has the patterns of the keys that are left out. With `exact`, the first copy may
+  // also overwrite and delete what the import has not brought.
   ImportTarget(const ServerChoice& server, const Credentials& credentials, DatabaseChoice databases,
-               bool exact, int timeout_s)
+               std::vector<std::string> excluded, bool exact, int timeout_s)
       : server_(server),
         finder_(server, credentials),
         databases_(databases),
+        excluded_(std::move(excluded)),
         exact_(exact),
         timeout_s_(timeout_s) {}
 
   Status connect();
-  // Where connect() has found the target.
-  const ServerChoice& server() const { return primary_; }
+  DatabaseChoice databases() const { return databases_; }
+  bool is_exact() const { return exact_; }
 
   // The number of keys in each database that is imported.
   Result<std::map<int, uint64_t>> count_keys();
@@ -90,10 +99,25 @@ class ImportTarget {
   Status load_ledger();
   bool has_brought(int db, std::string_view name) const { return ledger_.has(db, name); }
   bool may_overwrite(int db, std::string_view name) const {
-    return exact_ || has_brought(db, name);
+    return (exact_ && !is_copied_) || has_brought(db, name);
   }
-  // Enters a library or index into the saved ledger, or removes it from there.
-  Status note_definition(int kind, std::string_view name, bool is_brought);
+  // Enters what was not put() into the saved ledger, or removes it from there.
+  Status note_brought(int db, std::string_view name, bool is_brought);
+
+  // Begins the watch, unless the first copy has ended before. All keys must be in the ledger by
+  // now.
+  Status end_first_copy();
+  // Takes up the watch if the ledger says that the first copy is done. It follows load_ledger().
+  Status resume_guard();
+  // Gives the keys that either have expired or were written by another client, by database.
+  Result<std::map<int, std::vector<std::string>>> take_doubts();
+  // Whether the key was among those last given, and the import has not written it since.
+  bool is_in_doubt(const DbKey& key) const { return taken_doubts_.contains(key); }
+  // An error says why some keys may have changed unnoticed since the last call.
+  Status take_gap() { return std::exchange(gap_, {}); }
+  // Reports another client's write. It returns no error if the key is the stream of a feed.
+  Status give_way(const DbKey& key);
+  bool is_in_use() const { return is_in_use_; }
 
   // Sends an UNLINK, a SET, or a RESTORE whose last word is REPLACE. Until flush(), such commands
   // have no order. A key of another client is not deleted, and to overwrite it is the error
@@ -115,6 +139,14 @@ class ImportTarget {
   void note_refusal(std::string_view key, std::string why);
 
  private:
+  // The import's recent writes to the keys of one name.
+  struct OwnWrites {
+    uint32_t unnamed = 0;  // The watch has yet to name so many.
+    uint32_t round = 0;    // of the last one
+    bool has_transaction = false;
+  };
+
+  bool excludes(std::string_view key) const;
   Result<std::string> read_info();
   Status select(int db);
   Result<RespValue> ask_marker(const char* command, std::vector<std::string> arguments);
@@ -126,11 +158,20 @@ class ImportTarget {
   Status settle();
   Status note_write(std::string_view key, const RespValue& answer);
   Status note_answer(std::string_view key, const RespValue& answer);
+  void note_transaction(int db, const std::string& key, std::span<const Backlog::Command> commands);
+  std::string name_of_copy() const;
+  void note_own_write(int db, const std::string& key, bool is_transaction);
+  void read_watch(bool all);
+  Status look_for_others(bool all);
+  Status judge_named();
+  Result<std::vector<DbKey>> find_written();
+  Status find_streams_of_feeds();
 
   const ServerChoice server_;
   ServerChoice primary_;
   ShardFinder finder_;  // The finder remembers a group's members, in case the given one fails.
   const DatabaseChoice databases_;
+  const std::vector<std::string> excluded_;
   const bool exact_;
   const int timeout_s_;
   Ledger ledger_;
@@ -146,6 +187,19 @@ class ImportTarget {
   std::unique_ptr<RespClient> client_;
   int selected_ = 0;
   std::map<std::string, std::string> refusals_;  // of the first keys
+
+  bool is_copied_ = false, is_in_use_ = false;
+  std::optional<TargetWatch> watch_;  // It outlasts the loss of other connections.
+  Status gap_;
+  std::unordered_map<uint64_t, OwnWrites> own_writes_;  // by the hash of the name
+  uint32_t round_ = 0;                                  // A round lasts at least a second.
+  int64_t round_ns_ = 0;
+  std::string info_;  // of this round, once it was needed
+  std::set<int> own_databases_{databases_.at_target(databases_.first())};  // as the target counts
+  bool has_timed_fields_ = false;  // Hashes may lose fields, which the target does not count.
+  std::set<std::string> named_;    // for which no write of the import accounts
+  std::set<DbKey> new_doubts_, taken_doubts_;
+  std::set<std::string> streams_of_feeds_;  // The target writes these by itself.
 };
 
 }  // namespace holdfast

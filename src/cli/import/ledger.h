@@ -17,8 +17,8 @@ namespace holdfast {
 
 class Ledger {
  public:
-  // Libraries and indexes have these numbers in place of a database's.
-  static constexpr int kLibraries = -1, kIndexes = -2;
+  // Libraries, indexes, feeds and completed copies have these numbers in place of a database's.
+  static constexpr int kLibraries = -1, kIndexes = -2, kFeeds = -3, kCopies = -4;
   static constexpr size_t kPageBytes = 64 << 10;
 
   bool has(int db, std::string_view name) const;

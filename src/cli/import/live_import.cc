@@ -67,8 +67,8 @@ class LiveImport {
         given_(source),
         databases_(databases),
         source_(source, there, options_.master, options_.timeout_s()),
-        target_(target, here, databases_, options_.exact, options_.timeout_s()),
-        definitions_(target_, databases_.has(0), options_.exact && databases_.only < 0) {}
+        target_(target, here, databases_, options_.excluded, options_.exact, options_.timeout_s()),
+        definitions_(target_) {}
 
   ExitCode run();
 
@@ -86,13 +86,14 @@ class LiveImport {
   Status check_apart();
   Status check_claim();
   Status check_not_displaced(const std::string& marker);
-  Status give_up_claim();
+  Status give_up_claim(const std::string& why = {});
+  Status leave_target(const Status& why);
   Status wait_until_settled(Wait& wait);
   Result<std::string> describe_writes();
   Result<Mirror::Comparison> finish();
   Result<Mirror::Comparison> attempt();
   Status keep_up_until(const std::function<bool()>& is_done);
-  Status update_definitions();
+  Status update_definitions(bool keys_are_in = false);
   void each_second();
   ExitCode report(const Mirror::Comparison& result);
 
@@ -127,11 +128,15 @@ ExitCode LiveImport::run() {
     Status status = connect();
     if (status.ok()) status = claim_target();
     if (status.ok()) status = target_.load_ledger();
+    if (status.ok()) status = target_.resume_guard();
     const Result<Mirror::Comparison> result = status.ok() ? attempt() : status;
     ProgressLine::clear();
     if (result.ok()) {
       notice_.finish();
       return report(result.value());
+    }
+    if (target_.is_in_use()) {
+      return fail(ExitCode::kUnavailable, leave_target(result.status()).message());
     }
     // The first address may be mistyped, so only an import that follows waits for it.
     const bool waits =
@@ -308,12 +313,25 @@ Status LiveImport::check_not_displaced(const std::string& marker) {
   return Status::invalid("another import has taken over the target, so this one has stopped");
 }
 
-Status LiveImport::give_up_claim() {
+Status LiveImport::give_up_claim(const std::string& why) {
   claimed_ = false;
-  return Status::invalid(fmt::format(
-      "the target no longer has this import's key {}, so it may be in use, or evict keys. The "
-      "import is incomplete; --exact starts it again, and overwrites the target",
-      kImportMarker));
+  const std::string lost = fmt::format(
+      "the target no longer has this import's key {}, so it may be in use, or evict keys",
+      kImportMarker);
+  return Status::invalid(
+      (why.empty() ? lost : why) +
+      ". The import is incomplete; --exact starts it again, and overwrites the target");
+}
+
+// The marker would let a later run resume, and the notice would advise one.
+Status LiveImport::leave_target(const Status& why) {
+  Status left = check_claim();
+  if (!claimed_) return left;
+  if (left.ok()) left = target_.set_marker({});
+  notice_.finish();
+  return give_up_claim(
+      why.message() + ", so the import has stopped" +
+      (left.ok() ? "" : fmt::format(". Delete its key {} ({})", kImportMarker, left.message())));
 }
 
 Result<Mirror::Comparison> LiveImport::attempt() {
@@ -355,7 +373,10 @@ Result<Mirror::Comparison> LiveImport::finish() {
     Result<Mirror::Comparison> result = mirror_->compare_last();
     status = result.ok() ? check_claim() : result.status();
     if (!status.ok()) break;
-    if (!result.value().outdated) return result;
+    if (!result.value().outdated) {
+      status = update_definitions(true);
+      return status.ok() ? result : status;
+    }
     const Result<std::string> writes = describe_writes();
     if (!writes.ok()) return writes.status();
     tell_line("a client has written to the source meanwhile; " + writes.value());
@@ -415,9 +436,9 @@ Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
   return status;
 }
 
-Status LiveImport::update_definitions() {
+Status LiveImport::update_definitions(bool keys_are_in) {
   defined_ns_ = clock_.mono_ns();
-  if (const Status done = definitions_.update(source_); !done.ok()) return done;
+  if (const Status done = definitions_.update(source_, keys_are_in); !done.ok()) return done;
   for (const std::string& line : definitions_.missing()) {
     if (std::ranges::count(told_missing_, line) == 0) tell_line("left out " + line);
   }
@@ -464,6 +485,8 @@ ExitCode LiveImport::report(const Mirror::Comparison& result) {
   for (const std::string& warning : warnings_) say("warning: during the import, {}", warning);
   if (definitions_.libraries() > 0) say("function libraries: {}", definitions_.libraries());
   if (definitions_.indexes() > 0) say("search indexes: {}", definitions_.indexes());
+  if (definitions_.hides_aliases()) say("{}, if it has any", IndexList::kHiddenAliases);
+  if (definitions_.feeds() > 0) say("feeds: {}", definitions_.feeds());
   if (result.different.size() >= Mirror::kMaxDifferent) {
     say("{} keys differ; the remaining keys were not compared", result.different.size());
   } else if (!result.different.empty()) {

@@ -38,9 +38,7 @@ Status Mirror::attend(uint64_t bytes_read) {
   }
   while (true) {
     if (const Status read = changes_.read(); !read.ok()) return read;
-    const bool is_due = clock_.mono_ns() - checked_ns_ >= kNsPerSecond;
-    doubt_written(is_due);
-    if (is_due) {
+    if (clock_.mono_ns() - checked_ns_ >= kNsPerSecond) {
       checked_ns_ = clock_.mono_ns();
       if (const Status checked = changes_.check(); !checked.ok()) return checked;
       terms_.each_second();
@@ -48,22 +46,6 @@ Status Mirror::attend(uint64_t bytes_read) {
     if (hurries_ || clock_.mono_ns() >= paid_until_ns_) return {};
     pause_ms(kIdleMs);
   }
-}
-
-// Another client may write to a key at the target after that key was found equal. The watch also
-// names the import's own writes, but their keys are unconfirmed anyway.
-void Mirror::doubt_written(bool all) {
-  if (!unconfirmed_) return watch_.reset();
-  HF_ASSERT(watch_);
-  const Status read = watch_->read(all, [&](const std::string& key) {
-    if (changes_.excludes(key)) return;
-    for (const int db : changes_.databases()) {
-      if (terms_.databases.wants(db, key) && target_.may_overwrite(db, key)) {
-        unconfirmed_->add_written({db, key});
-      }
-    }
-  });
-  if (!read.ok()) compare_all_later("the target does not name its writes (" + read.message() + ")");
 }
 
 void Mirror::compare_all_later(const std::string& why) {
@@ -78,6 +60,10 @@ Status Mirror::copy_all() {
   Status status = before.ok() ? copier_.begin() : before.status();
   if (status.ok()) status = attend(0);
   if (!status.ok()) return status;
+  const auto copy = [this](int db, const Keys& keys) {
+    const Status copied = copier_.copy(db, keys);
+    return copied.ok() && backlog_.full() ? copy_changes() : copied;
+  };
   // One primary at a time makes a snapshot or is scanned, which spares the source.
   for (size_t i = 0; i < source_.primaries().size(); ++i) {
     const std::string name = source_.primaries()[i]->address.to_string();
@@ -100,11 +86,7 @@ Status Mirror::copy_all() {
     // From this check on, each write that the source counts must have an event.
     if (status.ok() || status.code() == Code::kNotFound) status = changes_.check();
     if (!status.ok()) return status;
-    status = scan_source(i, kCopiedAtOnce, [this](int db, const Keys& keys) {
-      const Status copied = copier_.copy(db, keys);
-      return copied.ok() && backlog_.full() ? copy_changes() : copied;
-    });
-    if (!status.ok()) return status;
+    if (status = scan_source(i, kCopiedAtOnce, copy); !status.ok()) return status;
   }
   uint64_t old_keys = 0;
   for (const auto& [db, count] : before.value()) old_keys += count;
@@ -112,16 +94,15 @@ Status Mirror::copy_all() {
     doing_ = "looking for keys that the source has deleted";
     std::set<DbKey> kept;  // The last comparison reports them.
     status = scan_surplus(
-        [this](int db, const Keys& keys) {
-          for (const std::string& key : keys) backlog_.add({db, key}, clock_.mono_ns());
-          return copy_changes();
+        [&](int db, const Keys& keys) {
+          const Status copied = copy(db, keys);
+          return copied.ok() ? copy_changes() : copied;
         },
         &kept);
   }
   doing_ = nullptr;
   if (status.ok()) status = target_.flush();
-  if (status.ok() && terms_.needs_changes) watch_.emplace(target_.server());
-  return status;
+  return status.ok() ? target_.end_first_copy() : status;
 }
 
 Status Mirror::load_snapshot(ChangeFeed& feed, const std::string& primary) {
@@ -192,8 +173,9 @@ Status Mirror::scan_source(size_t primary, size_t count, const TakeKeysOf& take)
   return {};
 }
 
-// Gives `take` the keys of the target that the source lacks, unless they have to be `kept`.
-// An excluded key is deleted if an earlier run has brought it, because it would stay outdated.
+// Gives `take` the keys of the target that the source lacks, unless they have to be `kept`, and
+// those that an exact copy has yet to overwrite. An excluded key is deleted if an earlier run has
+// brought it, because it would stay outdated.
 Status Mirror::scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept) {
   done_ = 0;
   return target_.scan([&](int db, const Keys& keys) {
@@ -212,12 +194,14 @@ Status Mirror::scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept) {
     Keys surplus;
     for (size_t i = 0; i < reads.size(); ++i) {
       const std::string& key = reads[i][1];
-      if (exist.value()[i].number != 0) continue;
+      const bool exists = exist.value()[i].number != 0;
       if (target_.may_overwrite(db, key)) {
-        surplus.push_back(key);
-      } else if (kept->size() < kMaxDifferent) {
-        kept->insert({db, key});
+        if (!exists || !target_.has_brought(db, key)) surplus.push_back(key);
+        continue;
       }
+      if (target_.is_exact()) status = target_.give_way({db, key});
+      if (!status.ok()) return status;
+      if (!exists && kept->size() < kMaxDifferent) kept->insert({db, key});
     }
     // Before keys are deleted, a check must show that the same primaries have answered.
     if (!surplus.empty()) checked_ns_ = 0;
@@ -249,10 +233,7 @@ Status Mirror::copy_changes() {
       unconfirmed_->add_changed({db, keys[i]});
   }
   if (unconfirmed_ && unconfirmed_->is_full()) compare_all_later("too many keys are unconfirmed");
-  if (status.ok()) status = target_.flush();
-  // The watch names these writes too. Reading it now spares their keys a second comparison.
-  if (status.ok() && unconfirmed_) doubt_written(false);
-  return status;
+  return status.ok() ? target_.flush() : status;
 }
 
 Status Mirror::keep_up(bool writers_wait) {
@@ -262,6 +243,10 @@ Status Mirror::keep_up(bool writers_wait) {
   Status status = attend(0);
   if (status.ok()) status = copy_changes();
   if (status.ok() && !writers_wait) status = confirm_changed();
+  // While the import is far behind, most doubts end with a change that is still waiting.
+  if (status.ok() && lag_ns() < kNsPerSecond && clock_.mono_ns() - judged_ns_ >= kNsPerSecond) {
+    status = judge_doubts();
+  }
   // Changes gather meanwhile, so that a busy key is not read once for each.
   if (copied_changes_ - before < kCopiedAtOnce) pause_ms(kIdleMs);
   return status;

@@ -1,6 +1,7 @@
 // Mirror: one attempt to make the target equal to a running source, and to keep it so. It copies
 // all keys, and then those that change. Any error ends it, and a new Mirror starts over; as each
-// key is overwritten or deleted, it does not matter what an earlier one has left.
+// key is overwritten or deleted, it does not matter what an earlier one has left. What other
+// clients write is guarded by the ImportTarget.
 //
 // Writers have to stop for the last comparison. If the source names every change, all keys are
 // compared before that, and the last comparison has only those that are unconfirmed.
@@ -20,7 +21,6 @@
 #include "cli/import/key_copier.h"
 #include "cli/import/source_changes.h"
 #include "cli/import/source_nodes.h"
-#include "cli/import/target_watch.h"
 #include "cli/import/unconfirmed.h"
 #include "cli/value_comparison.h"
 #include "store/rdb/rdb_key_command.h"
@@ -77,7 +77,6 @@ class Mirror {
   using TakeKeysOf = ImportTarget::TakeKeysOf;
 
   Status attend(uint64_t bytes_read);
-  void doubt_written(bool all);
   void compare_all_later(const std::string& why);
   Status copy_changes();
   Status load_snapshot(ChangeFeed& feed, const std::string& primary);
@@ -86,12 +85,12 @@ class Mirror {
   Status scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept);
   Status catch_up(uint64_t bytes_read);
   Status between_reads();
-  Status confirm(int db, const Keys& keys);
+  Status confirm(int db, const Keys& keys, std::vector<DbKey>* different = nullptr);
   Status confirm_changed();
   Status doubt_eventless(int db, const Keys& keys);
-  Status drain_feeds(int64_t written_ns);
+  Status judge_doubts();
+  Status drain_feeds(std::optional<int64_t> written_ns);
   Result<bool> may_compare_less(uint64_t evicted, uint64_t* keys);
-  Status compare_unconfirmed(const TakeKeysOf& compare);
   Result<std::vector<ValueComparison::Difference>> find_differences(int db, const Keys& keys);
   Status compare_and_mend(int db, Keys keys, Comparison* result);
 
@@ -110,7 +109,6 @@ class Mirror {
   } compared_;                              // where the current keys are
   std::optional<Unconfirmed> unconfirmed_;  // since the early comparison began
   uint64_t evicted_ = 0;                    // by the target before that
-  std::optional<TargetWatch> watch_;        // from the end of the copy, while keys are confirmed
   RdbKeyCommand key_command_;
   const char* doing_ = "copying";  // with all keys; null between such passes
   uint64_t done_ = 0;              // keys of that pass
@@ -118,7 +116,7 @@ class Mirror {
   bool hurries_ = false;    // Writers have stopped and wait, so the source's load does not matter.
   bool in_pieces_ = false;  // The target has only a part of the snapshot's current key.
   int64_t paid_until_ns_ = 0;  // The limit of the rate allows the next read then.
-  int64_t checked_ns_ = 0;
+  int64_t checked_ns_ = 0, judged_ns_ = 0;
 };
 
 }  // namespace holdfast

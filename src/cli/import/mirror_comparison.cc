@@ -1,7 +1,7 @@
 // The comparisons of a Mirror: see mirror.h.
 //
 // A key that was found equal stays so until it is written, at the source or at the target. A feed
-// or the TargetWatch then names it, and it becomes unconfirmed. So all keys are equal once the
+// or the target then names it, and it becomes unconfirmed. So all keys are equal once the
 // source is quiet, its feeds and the backlog are empty, and the unconfirmed keys are equal.
 #include <fmt/format.h>
 
@@ -47,6 +47,18 @@ Result<std::vector<std::string>> without_expired(SourceNodes& source, ImportTarg
   return lasting;
 }
 
+Status in_parts(const Unconfirmed::ByDatabase& all, size_t count,
+                const ImportTarget::TakeKeysOf& take) {
+  Status status;
+  for (const auto& [db, keys] : all) {
+    for (size_t first = 0; status.ok() && first < keys.size(); first += count) {
+      const size_t end = std::min(keys.size(), first + count);
+      status = take(db, {keys.begin() + first, keys.begin() + end});
+    }
+  }
+  return status;
+}
+
 }  // namespace
 
 // --- while clients write ---
@@ -56,6 +68,7 @@ Status Mirror::compare_early(const std::function<bool()>& must_end) {
   const Result<uint64_t> evicted = target_.count_evicted();
   if (!evicted.ok()) return evicted.status();
   evicted_ = evicted.value();
+  (void)target_.take_gap();
   unconfirmed_.emplace();
   terms_.tell("all keys are copied; comparing them while clients write");
   doing_ = "comparing";
@@ -86,7 +99,7 @@ Status Mirror::confirm_changed() {
 
 // A key that differs is not copied, because most likely its change is on its way. Keys among which
 // one is moving to another node get a later turn.
-Status Mirror::confirm(int db, const Keys& keys) {
+Status Mirror::confirm(int db, const Keys& keys, std::vector<DbKey>* different) {
   constexpr uint64_t kQuestionsOfKey = 4;
   if (const Status flushed = target_.flush(); !flushed.ok()) return flushed;
   const auto found = find_differences(db, keys);
@@ -96,6 +109,7 @@ Status Mirror::confirm(int db, const Keys& keys) {
   if (found.ok()) {
     for (const ValueComparison::Difference& one : found.value()) {
       if (unconfirmed_) unconfirmed_->add_doubtful({db, one.key});
+      if (different != nullptr) different->push_back({db, one.key});
     }
   } else {
     for (const std::string& key : keys) {
@@ -134,14 +148,16 @@ Status Mirror::doubt_eventless(int db, const Keys& keys) {
 // --- when they have stopped ---
 
 // Reads the source's counters, and copies all that it has changed until then, however late the
-// feeds bring it. It ends early if a client has written since `written_ns`.
-Status Mirror::drain_feeds(int64_t written_ns) {
+// feeds bring it. With `written_ns`, it ends early if a client has written since then.
+Status Mirror::drain_feeds(std::optional<int64_t> written_ns) {
   Wait wait("the last changes of the source",
             {.seconds = terms_.timeout_s, .min_pause_ms = 1, .max_pause_ms = 10});
   checked_ns_ = 0;
   Status status = attend(0);
   const int64_t asked_ns = clock_.mono_ns();
-  const auto goes_on = [&] { return status.ok() && changes_.written_ns() == written_ns; };
+  const auto goes_on = [&] {
+    return status.ok() && (!written_ns || changes_.written_ns() == *written_ns);
+  };
   while (goes_on() && changes_.drained_ns() <= asked_ns) {
     const Status waited = wait.pause_after(Status::unavailable("they are still on their way"));
     status = waited.ok() ? catch_up(0) : Status::invalid(waited.message());
@@ -158,7 +174,8 @@ Status Mirror::drain_feeds(int64_t written_ns) {
 // or deleted there, and many of those that lacked an event. The source may have more keys that
 // expire, because it counts them until it has deleted them.
 Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
-  const Status checked = drain_feeds(changes_.written_ns());
+  Status checked = drain_feeds(changes_.written_ns());
+  if (checked.ok()) checked = judge_doubts();
   const Result<KeyTotals> counted = checked.ok() ? target_.count_totals() : checked;
   const Result<KeyTotals> imported = counted.ok() ? changes_.count_imported() : counted;
   if (!imported.ok()) return imported.status();
@@ -167,19 +184,6 @@ Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
   const uint64_t lasting = there.keys - there.expiring + 1;  // with the marker
   return unconfirmed_ && changes_.hears_all() && evicted == evicted_ &&
          here.keys - here.expiring == lasting && here.expiring <= there.expiring;
-}
-
-Status Mirror::compare_unconfirmed(const TakeKeysOf& compare) {
-  const Unconfirmed::ByDatabase all =
-      unconfirmed_ ? unconfirmed_->all() : Unconfirmed::ByDatabase();
-  Status status;
-  for (const auto& [db, keys] : all) {
-    for (size_t first = 0; status.ok() && first < keys.size(); first += kComparedAtOnce) {
-      const size_t end = std::min(keys.size(), first + kComparedAtOnce);
-      status = compare(db, {keys.begin() + first, keys.begin() + end});
-    }
-  }
-  return status;
 }
 
 Result<Mirror::Comparison> Mirror::compare_last() {
@@ -203,17 +207,18 @@ Result<Mirror::Comparison> Mirror::compare_last() {
   Status status;
   if (less.value() && unconfirmed_) {
     terms_.tell(fmt::format("comparing {} unconfirmed keys", unconfirmed_->size()));
-    status = compare_unconfirmed(compare);
+    status = in_parts(unconfirmed_->all(), kComparedAtOnce, compare);
   } else {
     terms_.tell("comparing all keys");
+    // A new key may show that the target is in use, which must be known before any key is mended.
+    doing_ = "looking for keys that only the target has";
+    status = scan_surplus(compare, &result.kept);
     doing_ = "comparing";
     done_ = 0;
     for (size_t i = 0; status.ok() && i < source_.primaries().size(); ++i) {
       status = scan_source(i, kComparedAtOnce, compare);
     }
     result.keys = done_;
-    doing_ = "looking for keys that only the target has";
-    if (status.ok()) status = scan_surplus(compare, &result.kept);
     doing_ = nullptr;
   }
   if (status.ok()) status = target_.flush();
@@ -255,13 +260,47 @@ Status Mirror::compare_and_mend(int db, Keys keys, Comparison* result) {
     Result<Keys> lasting = result->mended ? Keys() : without_expired(source_, target_, db, keys);
     if (!lasting.ok()) return lasting.status();
     mended = std::move(lasting.value());
-    const Status copied = copier_.copy(db, keys, copies + 1 == kMaxCopies);
+    Status copied = keys.empty() ? Status() : judge_doubts();
+    if (copied.ok()) copied = copier_.copy(db, keys, copies + 1 == kMaxCopies);
     if (!copied.ok()) return copied;
   }
   return catch_up(0);
 }
 
 // --- either way ---
+
+// A key that has expired at the target is about to expire at the source too, or has been given more
+// time there. So if it lasts and differs, and no change of it arrives, a client has written it.
+Status Mirror::judge_doubts() {
+  constexpr int64_t kForEver = -1, kClockErrorMs = 60'000;
+  judged_ns_ = clock_.mono_ns();
+  const auto doubts = target_.take_doubts();
+  if (!doubts.ok()) return doubts.status();
+  if (const Status gap = target_.take_gap(); !gap.ok() && unconfirmed_) {
+    compare_all_later("the target does not name its writes (" + gap.message() + ")");
+  }
+  std::vector<DbKey> different;
+  Status status = in_parts(doubts.value(), kComparedAtOnce, [&](int db, const Keys& keys) {
+    std::vector<SourceNodes::Words> reads;
+    for (const std::string& key : keys) reads.push_back({"PTTL", key});
+    const auto times = source_.read(db, reads);
+    if (!times.ok()) return times.status();
+    Keys lasting;
+    for (size_t i = 0; i < keys.size(); ++i) {
+      if (unconfirmed_) unconfirmed_->add_written({db, keys[i]});
+      const int64_t left_ms = times.value()[i].number;
+      if (left_ms == kForEver || left_ms > kClockErrorMs) lasting.push_back(keys[i]);
+    }
+    return lasting.empty() ? Status() : confirm(db, lasting, &different);
+  });
+  if (status.ok() && !different.empty()) status = drain_feeds(std::nullopt);
+  for (const DbKey& key : different) {
+    if (status.ok() && changes_.hears_all() && target_.is_in_doubt(key)) {
+      status = target_.give_way(key);
+    }
+  }
+  return status;
+}
 
 // Keys expire even when no client writes. If their changes waited for the end of a comparison, the
 // source would close the feed.

@@ -25,17 +25,19 @@ Status TargetWatch::read(bool all, const std::function<void(const std::string& k
     append_command(&request, {"PING"});
     if (const Status sent = client_->send(request); !sent.ok()) return sent;
   }
+  Status gap;
   for (int count = 0; all || (count < kMaxMessages && client_->has_more_within(0)); ++count) {
     const Result<RespValue> reply = client_->receive_reply();
     if (!reply.ok()) return reply.status();
     const RespValue& message = reply.value();
-    if (message.type != '>') return {};  // This is the answer to PING.
+    if (message.type != '>') break;  // This is the answer to PING.
     if (message.elements.size() != 2 || message.elements[1].number < 0) {
-      return Status::stale("any key may have changed");
+      gap = Status::stale("any key may have changed");
+      continue;
     }
     for (const RespValue& key : message.elements[1].elements) take(key.text);
   }
-  return {};
+  return gap;
 }
 
 }  // namespace holdfast

@@ -98,11 +98,15 @@ RdbFile::Found RdbFile::take_section(RdbWalk& in) {
     case kFunctions:
       value_.payload = in.string();
       return Found::kFunctions;
-    case kModuleNotes:
-      if (rdb_module_name(in.length()).starts_with("ft_index")) has_foreign_indexes_ = true;
+    case kModuleNotes: {
+      const bool of_search = rdb_module_name(in.length()).starts_with("ft_index");
       in.lengths(2);
+      RdbWalk count = in;  // The notes of search begin with the number of indexes, which may be 0.
+      count.lengths(1);
+      if (of_search && count.length() > 0) has_foreign_indexes_ = true;
       skip_module_parts(in);
       return Found::kNothing;
+    }
     case kIdle:
       in.lengths(1);
       return Found::kNothing;

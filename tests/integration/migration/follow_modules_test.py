@@ -1,4 +1,4 @@
-"""`holdfast cut-over` from a source that has modules for JSON and Bloom filters.
+"""`holdfast cut-over` from a source that has modules for JSON, Bloom filters and search.
 
 Neither Debian nor conda-forge has those modules, so a stand-in plays the source.
 """
@@ -13,13 +13,8 @@ from fixtures.reference import Redis
 
 # Redis replicates a renamed command under its new name.
 CARRIERS = {"RPUSH": "JSON.SET", "LPUSH": "JSON.CLEAR", "SADD": "BF.ADD"}
-READS = (b"SELECT", b"SCAN", b"TYPE", b"PTTL", b"DUMP", b"JSON.GET", b"BF.EXISTS")
-
-
-def carry(source, target):
-    with contextlib.suppress(OSError):
-        while data := source.recv(1 << 16):
-            target.sendall(data)
+READS = (b"SELECT", b"SCAN", b"TYPE", b"PTTL", b"DUMP", b"JSON.GET", b"BF.EXISTS", b"FT._LIST",
+         b"FT.INFO", b"SMEMBERS")
 
 
 class SourceWithModules:
@@ -33,6 +28,7 @@ class SourceWithModules:
         self.modules = stack.enter_context(Server())
         self.data = stack.enter_context(self.modules.client())
         self.before_pause = None
+        self.change_reply = lambda data: data
         self.listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.port = self.listener.getsockname()[1]
         threading.Thread(target=self.accept, daemon=True).start()
@@ -48,12 +44,17 @@ class SourceWithModules:
                 threading.Thread(target=self.serve, args=self.listener.accept()[:1],
                                  daemon=True).start()
 
+    def carry(self, server, conn):
+        with contextlib.suppress(OSError):
+            while data := server.recv(1 << 16):
+                conn.sendall(self.change_reply(data))
+
     def serve(self, conn):
         with conn, contextlib.suppress(OSError), contextlib.ExitStack() as stack:
             redis, modules = (stack.enter_context(socket.create_connection(("127.0.0.1", port)))
                               for port in (self.redis.port, self.modules.port))
             for server in redis, modules:
-                threading.Thread(target=carry, args=(server, conn), daemon=True).start()
+                threading.Thread(target=self.carry, args=(server, conn), daemon=True).start()
                 stack.callback(server.shutdown, socket.SHUT_RDWR)
             requests = conn.makefile("rb")
             while line := requests.readline():
@@ -63,6 +64,8 @@ class SourceWithModules:
                          for _ in range(int(line[1:]))]
                 if words[:2] == [b"CLIENT", b"PAUSE"] and self.before_pause:
                     self.before_pause()
+                if words[0] == b"FT.ALIASLIST":
+                    words = [b"SMEMBERS", b"aliases:" + words[1]]
                 of_modules = (words[0] in READS or words == [b"INFO", b"keyspace"] or
                               words[0] == b"CONFIG" and words[-1].startswith(b"bf-"))
                 (modules if of_modules else redis).sendall(Client.encode(*words))
@@ -131,6 +134,26 @@ def test_cut_over_names_the_settings_of_bloom_filters():
         check_equal(ours.pipeline(needed), ["OK", "OK"])
         source.run("BF.ADD", "filter", "x")
         holdfast("cut-over", "--port", server.port)
+
+
+def test_cut_over_creates_the_indexes_and_their_aliases():
+    with standby() as (source, server), server.client() as ours:
+        source.data("FT.CREATE", "i", "PREFIX", 1, "b:", "SCHEMA", "n", "NUMERIC")
+        source.data("SADD", "aliases:i", "books")
+        source.run("HSET", "b:1", "n", 1)
+        check("search indexes: 1" in holdfast("cut-over", "--port", server.port), "not told")
+        check_equal(ours("FT.SEARCH", "books", "@n:[1 1]", "NOCONTENT"), [1, b"b:1"])
+
+
+def test_cut_over_names_an_index_that_it_cannot_create():
+    with standby() as (source, server), server.client() as ours:
+        source.data("FT.CREATE", "odd", "SCHEMA", "n", "NUMERIC")
+        source.data("FT.CREATE", "plain", "SCHEMA", "t", "TEXT")
+        source.change_reply = lambda data: data.replace(b"NUMERIC", b"UNKNOWN")
+        check('the index "odd"' in refusal("cut-over", "--port", server.port), "not told")
+        check_equal(source.stream("SET", "k", 1), "OK")
+        check('"odd"' in holdfast("cut-over", "--port", server.port, "--accept"), "not told")
+        check_equal(ours("FT._LIST"), [b"plain"])
 
 
 def test_the_advice_of_cut_over_brings_a_new_copy():

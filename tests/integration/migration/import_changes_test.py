@@ -18,6 +18,11 @@ from fixtures.reference import Redis
 LATER = 4 * 10**12
 
 
+def hide_writes(target):
+    """Lets a test play the target's clock, without being taken for an application."""
+    target("ACL", "SETUSER", "default", "-client|tracking")
+
+
 # --- small changes ---
 
 def make_long_values(c):
@@ -97,6 +102,7 @@ def test_a_key_that_expires_at_the_target_before_it_gets_more_time_is_copied():
     with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
             server.client() as ours:
         make_long_values(c)
+        hide_writes(ours)
         with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
             ours("PEXPIREAT", "done", 1)
@@ -192,6 +198,7 @@ def test_a_key_that_is_gone_counts_as_written_unless_it_was_due_to_expire(left_m
     """The key keeps its remaining time at the target, as if the clock there were behind."""
     with Redis() as redis, Server() as server, redis.client() as c, server.client() as ours:
         c("SET", "k", 1)
+        hide_writes(ours)
         with Import(url_of(redis), server.port, "--follow", "--scan", "--exclude", "h*") as tool:
             tool.says(FOLLOWS)
             c("PEXPIRE", "k", 1)

@@ -74,6 +74,48 @@ def test_the_messages_of_a_feed_are_not_missed():
         check_equal(differences(target.port, source.port), [])
 
 
+def feeds_of(c):
+    rows = (dict(zip(row[::2], row[1::2])) for row in c("FEED", "LIST"))
+    return {tuple(row[name] for name in (b"name", b"match", b"maxlen", b"values")) for row in rows}
+
+
+def test_feeds_come_once_the_keys_are_in_and_devices_are_named():
+    with Server() as source, Server() as target, source.client() as c, target.client() as theirs:
+        c.pipeline([("FEED", "CREATE", "f", "MATCH", "k*", "MAXLEN", 500, "VALUES", 9),
+                    ("SET", "k", 1), ("WAL", "CREATE", "log", "SIZE", "16mb"),
+                    ("VOLUME", "CREATE", "disk", "16mb")])
+        said = imported(url(source.port), target.port, "--exact", code=1)
+        check('left out the WAL device "log"' in said and 'the volume "disk"' in said, said)
+        theirs.pipeline([("WAL", "CREATE", "log", "SIZE", "16mb"),
+                         ("VOLUME", "CREATE", "disk", "16mb")])
+        check("feeds: 1" in imported(url(source.port), target.port, "--exact"), "not told")
+        check_equal(feeds_of(theirs), feeds_of(c))
+        check_equal(theirs.pipeline([("XLEN", "f"), ("SET", "k", 2), ("XLEN", "f")]), [1, "OK", 2])
+
+
+def test_the_feed_of_a_group_goes_on_in_a_cluster():
+    with Group(gateway_ports=True) as group, small_cluster() as cluster:
+        group.primary(), cluster.whole()
+        with Client(group.gateways[1]) as c, cluster.client("g1") as theirs:
+            wait_for("the feed", lambda: c("FEED", "CREATE", "f", "MATCH", "k*"))
+            imported(url(c.port), theirs.port)
+            check_equal(feeds_of(theirs), feeds_of(c))
+
+
+def test_aliases_are_copied_or_named():
+    """The proxy plays a source that lists aliases, with the help of a set."""
+    def list_aliases(data):
+        return data.replace(Client.encode("FT.ALIASLIST", "i"), Client.encode("SMEMBERS", "names"))
+
+    with Server() as source, Server() as target, source.client() as c, \
+            target.client() as theirs, forwarding(source.port, list_aliases) as (port, _):
+        c.pipeline([("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC"), ("HSET", "h", "n", 1),
+                    ("FT.ALIASADD", "books", "i"), ("SADD", "names", "books")])
+        check("left out aliases" in imported(url(source.port), target.port, code=1), "not told")
+        imported(url(port), target.port)
+        check_equal(theirs("FT.SEARCH", "books", "*", "NOCONTENT"), [1, b"h"])
+
+
 def test_a_gateway_counts_the_writes_of_all_nodes():
     def changes(info):
         return int(re.search(rb"rdb_changes_since_last_save:(\d+)", info)[1])

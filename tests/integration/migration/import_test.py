@@ -6,6 +6,8 @@ import gzip
 import os
 import pathlib
 import random
+import shutil
+import string
 import subprocess
 import tempfile
 import time
@@ -150,6 +152,37 @@ def test_append_only_files():
                     code, said = imported(server.port, directory)
                     check(code == 0 and "left out 29 bytes at the end" in said, said)
                     check_equal(ours("GET", "n"), b"2")
+
+
+def test_a_dump_that_is_older_than_the_log_beside_it_is_refused():
+    with Redis("--appendonly", "yes") as redis, Server() as server, server.client() as ours:
+        with redis.client() as c:
+            c("SET", "k", "old")
+            dump = saved(redis)
+            os.utime(dump, (time.time() - 60,) * 2)
+            c("SET", "k", "new")
+            code, said = imported(server.port, dump)
+            check(code == 65 and ".incr.aof is newer" in said and ours("DBSIZE") == 0, said)
+            check_equal(imported(server.port, shutil.copy2(dump, server.directory))[0], 0)
+            c("CONFIG", "SET", "save", "3600 1")
+        redis.process.terminate()
+        redis.process.wait()
+        check_equal((imported(server.port, dump, "--replace")[0], ours("GET", "k")), (0, b"new"))
+        log = dump.with_name("appendonly.aof")  # as before Redis 7
+        log.write_bytes(Client.encode("SET", "k", "newest"))
+        os.utime(log, (time.time() + 60,) * 2)
+        check("appendonly.aof is newer" in imported(server.port, dump)[1], "not refused")
+
+
+def test_a_dump_with_indexes_of_redis_is_no_plain_success(tmp_path):
+    letters = string.ascii_uppercase + string.ascii_lowercase + string.digits + "-_"
+    module = sum(letters.index(c) << 6 * i for i, c in enumerate(reversed("ft_index0"))) << 10
+    with Server() as server:
+        for indexes in (0, 1):
+            notes = b"\xf7\x81" + module.to_bytes(8, "big") + bytes([2, 1, 2, indexes, 0])
+            (tmp_path / "dump.rdb").write_bytes(b"REDIS0009" + notes + b"\xff" + bytes(8))
+            code, said = imported(server.port, tmp_path / "dump.rdb")
+            check_equal((code, "FT.CREATE" in said), (indexes, bool(indexes)), said)
 
 
 def test_a_copy_for_redis():

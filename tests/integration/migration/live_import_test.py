@@ -257,7 +257,6 @@ def test_writers_wait_only_for_the_keys_that_have_changed(way, flags):
             c.pipeline([("SET", "k0", "new"), ("DEL", "k1"), ("LPOP", "large"),
                         ("XACK", "s", "g", 1)])
             wait_for("the change", lambda: ours("GET", "k0") == b"new")
-            ours("SET", "k0", "spoilt")
             said = tool.finish()
         check("comparing 4 unconfirmed keys" in said and calls(ours, "type") < before + 20, said)
         check_equal(differences(server.port, redis.port), [])
@@ -272,7 +271,7 @@ def test_many_changes_are_confirmed_while_clients_write():
         check(int(re.search(r"comparing (\d+) unconfirmed", tool.finish())[1]) <= 10_000, tool.said)
 
 
-@pytest.mark.parametrize("harm", ["a deletion at the target", "some events are off"])
+@pytest.mark.parametrize("harm", ["a new key at the target", "some events are off"])
 def test_all_keys_are_compared_again_if_their_numbers_differ(harm):
     with Redis("--notify-keyspace-events", "E$") as redis, Server() as server, \
             redis.client() as c, server.client() as ours:
@@ -280,11 +279,26 @@ def test_all_keys_are_compared_again_if_their_numbers_differ(harm):
         with Import(url_of(redis), server.port, "--follow", "--scan", "--trust-events") as tool:
             tool.says(FOLLOWS)
             if "target" in harm:
-                ours("DEL", "k")
+                ours("SET", "own", 1)
             else:
                 c.pipeline([("SET", "heard", 1), ("HSET", "unheard", "f", 1)])
             check("comparing all keys" in tool.finish(), tool.said)
+        check_equal(differences(server.port, redis.port), [(0, b"own")] * ("target" in harm))
+
+
+@pytest.mark.parametrize("classes, step", [("Egx", "all keys"), ("E$", "all keys"),
+                                           ("EA", "unconfirmed keys")])
+def test_events_are_trusted_only_if_each_kind_of_write_has_sent_one(classes, step):
+    with Redis("--notify-keyspace-events", classes) as redis, Server() as server, \
+            redis.client() as c:
+        c.pipeline([("MSET", "n", 1, "timed", 1), ("HSET", "hash", "f", 1), ("ZADD", "z", 1, "m")])
+        with Import(url_of(redis), server.port, "--follow", "--scan", "--trust-events") as tool:
+            tool.says(FOLLOWS)
+            c.pipeline([("EXPIRE", "timed", 9999), ("INCR", "n"), ("HINCRBY", "hash", "f", 1),
+                        ("ZINCRBY", "z", 1, "m")])
+            said = tool.finish()
         check_equal(differences(server.port, redis.port), [])
+        check(step in said.split("finishing")[1], said)
 
 
 @pytest.mark.parametrize("counts", ["missing", "reset"])
@@ -313,37 +327,12 @@ def test_ctrl_c_during_the_early_comparison_finishes_the_import():
             check(FOLLOWS not in tool.finish() and "3000 keys are equal" in tool.said, tool.said)
 
 
-@pytest.mark.parametrize("door", ["server", "gateway", "no tracking"])
-def test_a_write_at_the_target_after_the_early_comparison_is_mended(door):
-    with Redis(*QUICK_SYNC) as redis, redis.client() as c, contextlib.ExitStack() as stack:
-        if door == "gateway":
-            cluster = stack.enter_context(
-                Cluster(PATIENT, coordinators=1, storage=2, shards=2, replicas=1, gateways=1))
-            cluster.whole()
-            port = cluster.ports["g1"]
-        else:
-            port = stack.enter_context(Server()).port
-        ours = stack.enter_context(Client(port))
-        if door == "no tracking":
-            ours("ACL", "SETUSER", "default", "-client|tracking")
-        c.pipeline([("MSET", "a", 1, "b", 1, "c", 1), ("SET", "timed", 1, "EX", 10_000)])
-        with Import(url_of(redis), port, "--follow") as tool:
+def test_a_target_that_does_not_name_its_writes_is_compared_whole():
+    with Redis(*QUICK_SYNC) as redis, Server() as server, server.client() as ours:
+        ours("ACL", "SETUSER", "default", "-client|tracking")
+        with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
-            ours.pipeline([("SET", "a", "spoilt"), ("SET", "b", "spoilt"), ("DEL", "timed")])
-            said = tool.finish()
-        check_equal(differences(port, redis.port), [])
-        check(("comparing all keys" if door == "no tracking" else "comparing 3 un") in said, said)
-
-
-def test_exact_deletes_a_key_that_has_taken_the_place_of_another():
-    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
-            Client(server.port) as ours:
-        c("MSET", "a", 1, "b", 1)
-        with Import(url_of(redis), server.port, "--follow", "--exact") as tool:
-            tool.says(FOLLOWS)
-            ours("RENAME", "a", "extra")
-            tool.finish()
-        check_equal(sorted(ours("KEYS", "*")), sorted(c("KEYS", "*")))
+            check("comparing all keys" in tool.finish(), tool.said)
 
 
 def test_a_command_whose_keys_are_unknown_makes_it_compare_all_keys():
@@ -426,6 +415,8 @@ def test_keys_that_expire_during_a_comparison_are_copied_meanwhile():
             redis.client() as c, server.client() as ours:
         c("DEBUG", "POPULATE", 30_000)
         c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        # An import that hears of an expiry at the target reads the key, which then expires early.
+        ours("ACL", "SETUSER", "default", "-client|tracking")
         with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
             c.pipeline([("SELECT", 1), ("SET", "brief", 1, "PX", 300)])
@@ -681,8 +672,7 @@ def test_a_target_that_was_put_to_use_is_left_alone(cause):
         ours.pipeline([("DEL", "holdfast:import"), ("SET", "order", 1)])
         if cause == "gap":
             c("CLIENT", "KILL", "TYPE", "replica")
-            tool.says("starting over")
-        check("no longer has" in tool.finish(69), tool.said)
+        check("no longer has" in (tool.ends(69) if cause == "gap" else tool.finish(69)), tool.said)
         check_equal(ours("KEYS", "*"), [b"order"])
 
 
