@@ -16,6 +16,7 @@
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "base/lifetime.h"
@@ -117,6 +118,11 @@ class ColdValues {
   }
   size_t fetching() const { return fetches_.size() + keyspace_.parts().fetching(); }
   bool is_fetching(const Object& object) const { return fetches_.contains(object.ref()); }
+  // Whether it is a cold hash that may have fields whose time has come.
+  bool hides_due_fields(const Object& object) const {
+    const Object::ColdFields* fields = object.cold_fields();
+    return fields != nullptr && fields->due_ms <= reactor_.clock().wall_ms();
+  }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
   // A value for which `stays` returns true is left alone. `stays` may be empty.
   using Stays = std::function<bool(DbId, Object&)>;
@@ -124,6 +130,9 @@ class ColdValues {
   // Some memory is about to be free, or to be fit for cool(), without anybody's help.
   bool frees_soon() const { return !pinned_.empty() || !keyspace_.garbage().empty(); }
   const ColdStats& stats() const { return stats_; }
+
+  // The hashes that expire_due_fields() has asked for, and has not seen since.
+  std::vector<std::pair<DbId, std::string>> due_hashes;
 
  private:
   struct Fetch {

@@ -2,11 +2,12 @@
 #include "replica/expire_due.h"
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
 #include "base/mutant.h"
 #include "store/parts/in_parts.h"
-#include "store/types/hash.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
@@ -18,6 +19,98 @@ Keyspace::Skips locked_slots(const Shard& shard, DbId db) {
     return shard.locks().holder({owning, owning}) != nullptr;
   };
 }
+
+// One slice of the work on due fields.
+class FieldCycle {
+ public:
+  FieldCycle(Shard& shard, int64_t now_ms, bool has_room, const FieldsVisitor& expired)
+      : shard_(shard),
+        keyspace_(shard.keyspace()),
+        values_(shard.cold_values()),
+        now_ms_(now_ms),
+        has_room_(has_room),
+        expired_(expired) {}
+
+  // Their slots' turn may come much later, and they would have left memory again by then.
+  void see_to_fetched() {
+    std::erase_if(values_.due_hashes, [this](const auto& each) {
+      const auto& [db, name] = each;
+      const KeyRef key = keyspace_.key(name);
+      const Object* hash = keyspace_.find(db, key);
+      if (hash == nullptr || next_field_expiry_ms(*hash) > now_ms_) return true;
+      if (hash->cold() && values_.is_fetching(*hash)) {
+        fetching_bytes_ += hash->cold_size().bytes;
+        is_reading_ = true;
+        return false;
+      }
+      const Keyspace::Skips locked = locked_slots(shard_, db);
+      if (!keyspace_.hides(db, key.slot) && !(locked && locked(key.slot))) delete_some(db, *hash);
+      return true;
+    });
+  }
+
+  // False: none of the hash's due fields is in memory.
+  bool delete_some(DbId db, const Object& hash) {
+    constexpr uint32_t kPerEntry = 64;
+    if (hash.cold()) return false;
+    fields_.clear();
+    const uint32_t taken = hash_take_due(hash.collection(), now_ms_, kPerEntry, &fields_);
+    if (taken == 0) return false;
+    const std::string name(hash.key());  // The object may go.
+    const KeyRef key = keyspace_.key(name);
+    const bool emptied = taken == hash_size(hash.collection());
+    shard_.begin_command(now_ms_);
+    shard_.emit(Effect::edit(EffectType::kHashDelete, db, key, fields_));
+    shard_.end_own_command("expire-cycle");
+    deleted_ += taken;
+    if (expired_) expired_(db, key, emptied);
+    return true;
+  }
+
+  // Asks for the due pages of the hash, or for the due hashes of its slot. True: it has asked for a
+  // hash, and may well ask for more.
+  bool fetch(DbId db, const Object& first) {
+    has_work_ = true;
+    if (!has_room_) return false;
+    if (!first.cold()) {
+      for (Part* page : paged_table(&first)->cold_due_pages(now_ms_)) {
+        is_reading_ = is_reading_ || page->fetching;
+        keyspace_.parts().fetch_page(*page, nullptr);
+      }
+      return false;
+    }
+    const size_t before = values_.due_hashes.size();
+    keyspace_.visit_due_hashes(db, slot_of(first.key()), now_ms_, ColdValues::kMaxAhead,
+                               [this, db](const Object* hash) { fetch_whole(db, *hash); });
+    return values_.due_hashes.size() > before;
+  }
+
+  uint64_t deleted() const { return deleted_; }
+  // What cannot be read must not keep the cycle busy, so it hurries only while it can get on.
+  bool should_hurry() const { return has_work_ && (deleted_ > 0 || is_reading_ || !has_room_); }
+
+ private:
+  void fetch_whole(DbId db, const Object& hash) {
+    constexpr uint64_t kMaxBytes = 1 << 20;
+    if (!hash.cold() || values_.is_fetching(hash) || fetching_bytes_ >= kMaxBytes ||
+        values_.due_hashes.size() >= ColdValues::kMaxAhead) {
+      return;
+    }
+    fetching_bytes_ += hash.cold_size().bytes;
+    values_.due_hashes.emplace_back(db, hash.key());
+    values_.fetch(db, keyspace_.key(hash.key()), hash, {});
+  }
+
+  Shard& shard_;
+  Keyspace& keyspace_;
+  ColdValues& values_;
+  const int64_t now_ms_;
+  const bool has_room_;
+  const FieldsVisitor& expired_;
+  std::string fields_;
+  uint64_t deleted_ = 0, fetching_bytes_ = 0;
+  bool has_work_ = false, is_reading_ = false;
+};
 
 }  // namespace
 
@@ -60,47 +153,32 @@ uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t bud
 }
 
 uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
-                           const FieldsVisitor& expired, bool* more) {
-  constexpr uint32_t kPerEntry = 64;
-  constexpr size_t kMaxFetching = 4;
+                           bool has_room, const FieldsVisitor& expired, bool* more) {
+  constexpr size_t kMaxWaitingSlots = 4;
   *more = false;
   if (!shard.accepts_writes() || shard.wants_pause()) return 0;
   const int64_t deadline_ns = clock.mono_ns() + budget_us * 1000;
-  uint64_t deleted = 0;
-  std::string fields;
+  FieldCycle cycle(shard, now_ms, has_room, expired);
+  cycle.see_to_fetched();
   for (int i = 0; i < kDbCount; ++i) {
     const auto db = static_cast<DbId>(i);
-    std::vector<SlotId> fetching;  // The first hash of each waits for its pages.
-    const auto skips = [&fetching, locked = locked_slots(shard, db)](SlotId slot) {
-      return std::ranges::contains(fetching, slot) || (locked && locked(slot));
+    std::vector<SlotId> waiting;  // The first hash of each waits for the device.
+    const auto skips = [&waiting, locked = locked_slots(shard, db)](SlotId slot) {
+      return std::ranges::contains(waiting, slot) || (locked && locked(slot));
     };
+    size_t fruitless = 0;
     while (Object* hash = shard.keyspace().next_hash_due(db, now_ms, std::cref(skips))) {
-      const std::string name(hash->key());  // the object may go
-      const KeyRef key = shard.keyspace().key(name);
-      fields.clear();
-      const uint32_t taken = hash_take_due(hash->collection(), now_ms, kPerEntry, &fields);
-      if (taken == 0) {
-        for (Part* page : paged_table(hash)->cold_due_pages(now_ms)) {
-          // A page that cannot be read must not keep the cycle busy, so only progress hurries it.
-          *more = *more || deleted > 0 || page->fetching;
-          shard.keyspace().parts().fetch_page(*page, nullptr);
-        }
-        fetching.push_back(key.slot);
-        if (fetching.size() == kMaxFetching) break;
-        continue;
+      if (!cycle.delete_some(db, *hash)) {
+        waiting.push_back(slot_of(hash->key()));
+        if (!cycle.fetch(db, *hash) && ++fruitless == kMaxWaitingSlots) break;
       }
-      shard.begin_command(now_ms);
-      const bool emptied = taken == hash_size(hash->collection());
-      shard.emit(Effect::edit(EffectType::kHashDelete, db, key, fields));
-      shard.end_own_command("expire-cycle");
-      deleted += taken;
-      if (expired) expired(db, key, emptied);
       if (clock.mono_ns() < deadline_ns) continue;
       *more = true;
-      return deleted;
+      return cycle.deleted();
     }
   }
-  return deleted;
+  *more = cycle.should_hurry();
+  return cycle.deleted();
 }
 
 }  // namespace holdfast

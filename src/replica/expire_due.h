@@ -18,9 +18,10 @@ using KeyVisitor = std::function<void(DbId db, const KeyRef& key)>;
 uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& expiring, bool* more);
 // Deletes fields that are due, likewise. `expired` is called after some of a key's went, with
-// whether the key went too. Cold pages are fetched for a later call.
+// whether the key went too. Cold hashes and pages are fetched for a later call, if memory
+// `has_room`.
 using FieldsVisitor = std::function<void(DbId db, const KeyRef& key, bool emptied)>;
 uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
-                           const FieldsVisitor& expired, bool* more);
+                           bool has_room, const FieldsVisitor& expired, bool* more);
 
 }  // namespace holdfast

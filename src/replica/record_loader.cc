@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "store/effects/effect.h"
 #include "store/parts/in_parts.h"
+#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -219,7 +220,9 @@ Result<Object*> RecordLoader::load(const Record& record, const KeyRef& key,
   if (from.mod_seq > covered_ || from.value.size() < ColdObjects::kMinBytes) {
     return load_record(record.db, key, image, keyspace_);
   }
-  return keyspace_.cold().put(record.db, key, from.type, from.value.size(), from.expire_at_ms);
+  const bool is_hash = from.type == ObjectType::kHash;
+  return keyspace_.cold().put(record.db, key, from.type, from.value.size(), from.expire_at_ms,
+                              is_hash ? encoded_next_expiry_ms(from.value) : kNoFieldExpires);
 }
 
 bool RecordLoader::replace_newer(size_t most) {

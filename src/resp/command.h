@@ -205,8 +205,6 @@ struct Command {
   const bool reads_length;
   // The command may go through all pages of a list or stream.
   const bool walks_pages;
-  // The command can make a value stay in memory, so it waits for room although it has no kDenyOom.
-  const bool keeps_values;
   // A replica can answer it for the primary. That excludes cursors, which hold only at one node.
   const bool suits_replicas;
   // It is a write whose reply has no values in it, and so is short. (SET has one with GET.)

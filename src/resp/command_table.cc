@@ -158,7 +158,6 @@ Command::Command(const CommandSpec& s, const Command* container)
                                [&s](const KeySpec& key) { return needs_value(s, key); })),
       reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),
       walks_pages(may_walk_pages(s)),
-      keeps_values(is_one_of(s.name, {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex"})),
       suits_replicas(suits_a_replica(s)),
       only_writes((s.flags & kWrite) != 0 && !returns_values(s)),
       audited(std::ranges::count(kAudited, full_name) > 0) {

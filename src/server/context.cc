@@ -9,7 +9,7 @@
 #include "replica/shard.h"
 #include "server/executor.h"
 #include "server/request/needs.h"
-#include "store/types/hash.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
@@ -83,6 +83,19 @@ void CommandContext::need_pages() {
   }
 }
 
+// Only the value of a hash with due fields tells how many are left, and so whether its key is
+// there.
+Object* CommandContext::read_if_needed(DbId db, const KeyRef& key, Object* cold, bool with_value) {
+  const bool knows_enough = !with_value || (command.reads_length && cold->cold_size().length > 0);
+  if (knows_enough && !has_passed(next_field_expiry_ms(*cold))) return cold;
+  try {
+    return keyspace_->find_value(db, key);
+  } catch (const ValueUnreadable&) {
+    if (with_value) throw;
+    return cold;  // A damaged value can still be deleted.
+  }
+}
+
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (borrows()) [[unlikely]] {
     origin.looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
@@ -92,9 +105,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     observe(keyspace_->erased_at(db, key));
     return nullptr;
   }
-  if (with_value && object->cold() && !(command.reads_length && object->cold_size().length > 0)) {
-    object = keyspace_->find_value(db, key);
-  }
+  if (object->cold()) object = read_if_needed(db, key, object, with_value);
   if (object->encoding() == Encoding::kPaged && with_value) [[unlikely]]
     need_pages();
   if (origin.quotable.is_on() && with_value) origin.quotable.note(db, key.bytes, *object);

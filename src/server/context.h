@@ -239,6 +239,7 @@ class CommandContext : public Call {
 
  private:
   Object* find(DbId db, const KeyRef& key, bool with_value);
+  Object* read_if_needed(DbId db, const KeyRef& key, Object* cold, bool with_value);
   void need_pages();
   void note_use_at_replica(DbId db, Object& object);
   void publish_event(std::string_view event, DbId db, const KeyRef& key);

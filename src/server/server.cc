@@ -316,7 +316,7 @@ uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
       expire_due_keys(shard, clock(), clock().wall_ms(), budget_us, expiring, more);
   if (!*more) {
     expire_due_fields(
-        shard, clock(), clock().wall_ms(), budget_us,
+        shard, clock(), clock().wall_ms(), budget_us, !memory_.holds_up_writes(),
         [this](DbId db, const KeyRef& key, bool emptied) {
           front_.fields_expired(shards_.logical(db), key.bytes, emptied);
         },

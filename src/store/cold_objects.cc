@@ -8,7 +8,6 @@
 #include "store/keyspace.h"
 #include "store/parts/in_parts.h"
 #include "store/parts/value_builder.h"
-#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -77,6 +76,7 @@ bool ColdObjects::take_value(DbId db, const KeyRef& key, ObjectPlace* place,
 }
 
 void ColdObjects::take_object(DbId db, const KeyRef& key, ObjectPlace* place, Object* warm) {
+  if (Keyspace::may_track_fields(**place)) keyspace_.forget_fields(db, key.slot, *place);
   keyspace_.replace(db, key, place, Object::into_warm(*place, warm));
   --count_;
   warm->set_used();
@@ -125,12 +125,13 @@ bool ColdObjects::warm(DbId db, const KeyRef& key, const Hold& hold, ValueBuilde
 }
 
 Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t size,
-                         int64_t expire_at_ms) {
+                         int64_t expire_at_ms, int64_t field_due_ms) {
   HF_ASSERT(keyspace_.find(db, key) == nullptr);
   may_exist_ = true;
   ++count_;
-  Object* object = Object::create_cold(key.bytes, type, size, expire_at_ms);
+  Object* object = Object::create_cold(key.bytes, type, size, expire_at_ms, field_due_ms);
   keyspace_.insert(db, key, object);
+  if (Keyspace::may_track_fields(*object)) keyspace_.track_fields(db, key.slot, object);
   keyspace_.tell_watcher(db, key.bytes);
   return object;
 }
@@ -144,12 +145,9 @@ uint64_t ColdObjects::cool_some(const std::function<bool(DbId, Object&)>& may_go
     const PartStore::StoredHead* head = keyspace_.parts().head(object->ref());
     const bool is_paged = has_pages(head);
     if (is_paged && head->groups_bytes == 0) return;
-    // Such a hash may be cut, but not leave whole: nobody would know when its fields are due.
-    const bool has_expiring_fields = Keyspace::may_track_fields(*object) &&
-                                     hash_place_in_keyspace(object->collection()) != UINT32_MAX;
     if (object->used()) {
       object->set_used(false);
-    } else if (may_go(db, *object) && !is_paged && !has_expiring_fields) {
+    } else if (may_go(db, *object) && !is_paged) {
       candidates_.push_back(object);
     }
   });
@@ -163,6 +161,7 @@ uint64_t ColdObjects::cool_some(const std::function<bool(DbId, Object&)>& may_go
     ObjectPlace* place = keyspace_.slot(db, key.slot).table.find(key);
     const size_t before = object->memory();
     Object* cold = Object::without_value(*object);
+    if (Keyspace::may_track_fields(*object)) keyspace_.forget_fields(db, key.slot, object);
     keyspace_.replace(db, key, place, cold);
     keyspace_.garbage().add(object);
     freed += before - std::min(before, cold->memory());

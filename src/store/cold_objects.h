@@ -43,8 +43,9 @@ class ColdObjects {
   void warm(DbId db, const KeyRef& key, RecordRef ref, std::string_view value);
   // The same of a value in parts, all of which the builder has. False: they are not a whole value.
   bool warm(DbId db, const KeyRef& key, const Hold& hold, ValueBuilder& builder);
-  // Puts the object of a record into the keyspace without its value.
-  Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms);
+  // Puts the object of a record into the keyspace without its value; see Object::create_cold().
+  Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms,
+              int64_t field_due_ms = INT64_MAX);
   // Looks at the next objects, some tens, and forgets the values of those that were not used since
   // the last look, if `may_go` allows it. Gives the bytes freed, of which large collections are
   // left to the Garbage.

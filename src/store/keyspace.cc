@@ -9,7 +9,6 @@
 #include "base/prefetch.h"
 #include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
-#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -502,7 +501,7 @@ void Keyspace::map_databases(const DbMap& map, Seq seq) {
 Object* Keyspace::compact_object(Object* old, KeySlot& slot, Compacted* at) {
   Object* object = Object::into_compact(old);
   if (object->expire_at_ms() != 0) slot.heap->compact(object, object != old);
-  if (may_track_fields(*object) && hash_place_in_keyspace(object->collection()) != UINT32_MAX) {
+  if (may_track_fields(*object) && KeySlot::HashAccess::heap_index(object) != UINT32_MAX) {
     slot.hashes->compact(object, object != old);
   }
   const uint64_t place = compact_value(*object, 0);

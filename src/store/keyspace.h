@@ -115,9 +115,12 @@ class Keyspace {
   // alone, here and in next_hash_due(), and so are those that the caller `skips`.
   using Skips = std::function<bool(SlotId)>;
   Object* next_due(DbId db, int64_t now_ms, const Skips& skips = {});
-  // A hash with fields whose expiry is at or before now, or null. Of those that are on the device
-  // only nothing is known.
+  // A hash with fields whose expiry is at or before now, or null. It may be cold.
   Object* next_hash_due(DbId db, int64_t now_ms, const Skips& skips = {});
+  // Visits up to `limit` such hashes of one slot.
+  void visit_due_hashes(DbId db, SlotId slot, int64_t now_ms, uint32_t limit,
+                        const std::function<void(const Object*)>& visit) const;
+  bool has_expiring_fields() const;  // in any database
 
   // Of all objects.
   UseClock& use_clock() { return use_clock_; }
@@ -233,8 +236,8 @@ class Keyspace {
   void refresh_due(Database& db, SlotId slot) const;
   // A hash with a place for when its fields expire.
   static bool may_track_fields(const Object& object) {
-    return object.type() == ObjectType::kHash && !object.cold() &&
-           object.encoding() != Encoding::kListpack;
+    return object.type() == ObjectType::kHash && object.encoding() != Encoding::kListpack &&
+           (!object.cold() || object.cold_fields() != nullptr);
   }
   void track_fields(DbId db, SlotId slot, Object* object);
   void forget_fields(DbId db, SlotId slot, Object* object);

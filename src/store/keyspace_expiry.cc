@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 #include "store/keyspace.h"
-#include "store/types/hash.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 
@@ -103,20 +103,24 @@ int64_t Keyspace::average_ttl_ms(DbId db, int64_t now_ms) const {
 }
 
 int64_t KeySlot::HashAccess::expire_at_ms(const Object* hash) {
-  return hash_next_expiry_ms(hash->collection());
+  return next_field_expiry_ms(*hash);
 }
 uint32_t KeySlot::HashAccess::heap_index(const Object* hash) {
+  if (hash->cold()) return hash->cold_fields()->place_in_keyspace;
   return hash_place_in_keyspace(hash->collection());
 }
 void KeySlot::HashAccess::set_heap_index(Object* hash, uint32_t index) {
-  set_hash_place_in_keyspace(hash->collection(), index);
+  if (hash->cold()) {
+    hash->cold_fields()->place_in_keyspace = index;
+  } else {
+    set_hash_place_in_keyspace(hash->collection(), index);
+  }
 }
 
 // After any change of a hash, or of where its object is.
 void Keyspace::track_fields(DbId db, SlotId s, Object* object) {
-  const Collection hash = object->collection();
-  const bool tracked = hash_place_in_keyspace(hash) != UINT32_MAX;
-  if (hash_next_expiry_ms(hash) == kNoFieldExpires) {
+  const bool tracked = KeySlot::HashAccess::heap_index(object) != UINT32_MAX;
+  if (next_field_expiry_ms(*object) == kNoFieldExpires) {
     if (tracked) forget_fields(db, s, object);
     return;
   }
@@ -134,11 +138,11 @@ void Keyspace::track_fields(DbId db, SlotId s, Object* object) {
 
 // Before the object goes, or when none of its fields expires any more.
 void Keyspace::forget_fields(DbId db, SlotId s, Object* object) {
-  if (hash_place_in_keyspace(object->collection()) == UINT32_MAX) return;
+  if (KeySlot::HashAccess::heap_index(object) == UINT32_MAX) return;
   Database& database = databases_[db];
   auto& hashes = database.slots[s].hashes;
   hashes->remove(object);
-  set_hash_place_in_keyspace(object->collection(), UINT32_MAX);
+  KeySlot::HashAccess::set_heap_index(object, UINT32_MAX);
   refresh_due(database, s);
   if (hashes->size() == 0) hashes.reset();
 }
@@ -147,6 +151,17 @@ Object* Keyspace::next_hash_due(DbId db, int64_t now_ms, const Skips& skips) {
   Database& database = databases_[db];
   const std::optional<SlotId> slot = database.fields.next(now_ms, skips);
   return slot ? database.slots[*slot].hashes->first() : nullptr;
+}
+
+void Keyspace::visit_due_hashes(DbId db, SlotId s, int64_t now_ms, uint32_t limit,
+                                const std::function<void(const Object*)>& visit) const {
+  const KeySlot* slots = databases_[db].slots.get();
+  if (slots != nullptr && slots[s].hashes != nullptr)
+    slots[s].hashes->visit_due(now_ms, limit, visit);
+}
+
+bool Keyspace::has_expiring_fields() const {
+  return std::ranges::any_of(databases_, [](const Database& one) { return one.fields.slots > 0; });
 }
 
 }  // namespace holdfast

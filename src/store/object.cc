@@ -6,6 +6,7 @@
 
 #include "base/slabs.h"
 #include "store/collection.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
@@ -126,11 +127,15 @@ void Object::set_collection(Collection value) {
 }
 
 Object* Object::create_cold(std::string_view key, ObjectType type, uint64_t size,
-                            int64_t expire_at_ms) {
-  Object* object = allocate(key, sizeof size, expire_at_ms, expire_at_ms != 0);
+                            int64_t expire_at_ms, int64_t field_due_ms) {
+  const bool has_fields = field_due_ms != kNoFieldExpires;
+  HF_ASSERT(!has_fields || (type == ObjectType::kHash && field_due_ms > 0));
+  const size_t payload = sizeof size + (has_fields ? sizeof(ColdFields) : 0);
+  Object* object = allocate(key, payload, expire_at_ms, expire_at_ms != 0);
   object->set_type(type);
   object->set_encoding(Encoding::kCold);
   store_fixed(object->payload(), size);
+  if (has_fields) *object->cold_fields() = {field_due_ms};
   return object;
 }
 
@@ -165,6 +170,7 @@ Object* Object::copy_of(const Object& object, Collection collection) {
     copy->set_collection(collection);
   } else {
     std::memcpy(copy->payload(), object.payload(), size);
+    if (ColdFields* fields = copy->cold_fields()) fields->place_in_keyspace = UINT32_MAX;
   }
   return copy;
 }
@@ -407,7 +413,8 @@ Object* Object::without_value(const Object& old) {
       old.is_collection()
           ? counted_size(old.memory(), collection_type(old.type()).size(old.collection()))
           : old.string_size();
-  Object* object = create_cold(old.key(), old.type(), known, old.expire_at_ms());
+  Object* object =
+      create_cold(old.key(), old.type(), known, old.expire_at_ms(), next_field_expiry_ms(old));
   object->inherit_rest(old);
   return object;
 }

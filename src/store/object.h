@@ -6,7 +6,7 @@
 //   key bytes
 //   payload: an integer (4 or 8 B); the value's bytes (up to 1 KiB); a short pointer to a
 //            RawString, a LargeString or a collection; or what is known (8 B) of a value that is
-//            on the device only
+//            on the device only, and of such a hash when its first field expires (12 B)
 //
 // A 16-byte key with a 32-byte value takes 62 bytes in all.
 //
@@ -58,14 +58,21 @@ class [[gnu::packed]] Object {
  public:
   static constexpr uint64_t kMaxEmbedded = 1024;
 
+  // What stays in memory of a cold hash whose fields expire.
+  struct [[gnu::packed]] ColdFields {
+    int64_t due_ms;  // No field expires before this time.
+    uint32_t place_in_keyspace = UINT32_MAX;
+  };
+
   // `expire_at_ms` 0: no expiry and no prefix. Throws std::bad_alloc only.
   static Object* create_string(std::string_view key, std::string_view value, int64_t expire_at_ms);
   // Takes over the collection.
   static Object* create_collection(std::string_view key, ObjectType type, Collection value,
                                    int64_t expire_at_ms);
   // Without its value, `size` bytes long in the record that the caller sets; 0: not known.
+  // `field_due_ms` is as in ColdFields, or INT64_MAX if no field expires.
   static Object* create_cold(std::string_view key, ObjectType type, uint64_t size,
-                             int64_t expire_at_ms);
+                             int64_t expire_at_ms, int64_t field_due_ms);
   static void destroy(Object* object);
   // An equal object that is in no heap. If `object` has a collection in memory, the copy takes over
   // `collection` in its place. REQUIRES: it is no large string.
@@ -116,6 +123,11 @@ class [[gnu::packed]] Object {
   };
   // REQUIRES: cold().
   ColdSize cold_size() const;
+  // Null unless it is a cold hash whose fields expire.
+  ColdFields* cold_fields() const {
+    if (!cold() || payload_size() == sizeof(uint64_t)) return nullptr;
+    return reinterpret_cast<ColdFields*>(payload() + sizeof(uint64_t));
+  }
 
   // 0 when it never expires.
   int64_t expire_at_ms() const { return has_prefix() ? prefix()->expire_at_ms : 0; }

@@ -12,6 +12,7 @@
 #include "store/types/document.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
+#include "store/types/live_hash.h"
 #include "store/types/set.h"
 #include "store/types/stream/stream.h"
 #include "store/types/zset.h"
@@ -198,13 +199,12 @@ inline std::string unsound(Keyspace& keyspace) {
     contents_detail::visit_objects(keyspace, id, [&](const Object& object) {
       ++size;
       if (object.expire_at_ms() != 0) ++with_expiry;
+      if (!keyspace.hides(id, slot_of(object.key()))) {  // nothing there is due
+        first_field_ms = std::min(first_field_ms, next_field_expiry_ms(object));
+      }
       if (object.cold() || !object.is_collection()) return;
-      const Collection value = object.collection();
       empty = empty || (object.type() != ObjectType::kStream &&
-                        collection_type(object.type()).size(value) == 0);
-      if (object.type() != ObjectType::kHash) return;
-      if (keyspace.hides(id, slot_of(object.key()))) return;  // nothing there is due
-      first_field_ms = std::min(first_field_ms, hash_next_expiry_ms(value));
+                        collection_type(object.type()).size(object.collection()) == 0);
     });
     const std::string where = " in database " + std::to_string(db);
     if (empty) return "a collection without elements" + where;

@@ -1,6 +1,7 @@
 // See parts_loader.h.
 #include "replica/parts/parts_loader.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/mutant.h"
@@ -48,6 +49,9 @@ Status PartsLoader::add_part(const RecordKey& record, std::string_view image) {
   if (!decode_part(image, &loose.type, loose.part.get(), &bytes)) return undecodable(record.key);
   const uint64_t number = loose.part->number;
   keyspace_.parts().saw_number(number);
+  if (loose.type == ObjectType::kHash && !is_page(loose.type, *loose.part)) {
+    loose.field_due_ms = earliest_field_expiry_ms(bytes);
+  }
   auto waiting = waiting_.extract(number);
   if (keeps_bytes_ && (waiting.empty() || is_page(loose.type, *loose.part))) {
     if (!is_sound(loose.type, *loose.part, bytes)) return undecodable(record.key);
@@ -94,6 +98,7 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
   std::unique_ptr<char, void (*)(void*)> spent(nullptr, slabs::free);
   if (!is_page(loose.type, part)) spent.reset(std::exchange(part.data, nullptr));
   keyspace_.parts().set_record(part, loose.ref);
+  value.field_due_ms = std::min(value.field_due_ms, loose.field_due_ms);
   if (!value.builder) return true;
   if (is_page(loose.type, part)) return value.builder->add_page(part);
   if (spent != nullptr) bytes = {spent.get(), part.size};
@@ -114,7 +119,7 @@ Status PartsLoader::complete(Value& value) {
     const uint64_t bytes = head.type == ObjectType::kString
                                ? head.size
                                : counted_size(value.parts->bytes(), head.size);
-    object = keyspace_.cold().put(db, key, head.type, bytes, head.expire_at_ms);
+    object = keyspace_.cold().put(db, key, head.type, bytes, head.expire_at_ms, value.field_due_ms);
   } else if (value.builder->finish(head.state)) {
     object = keyspace_.put_object(db, key, value.builder->take(name, head.expire_at_ms, true),
                                   head.mod_seq);

@@ -53,7 +53,8 @@ class PartsLoader {
     RecordRef ref;
     DbId db;
     ObjectType type;
-    std::string_view key;  // in keys_
+    std::string_view key;              // in keys_
+    int64_t field_due_ms = INT64_MAX;  // of a hash's change log
   };
   struct Value {
     MissingRecord record;  // of its head
@@ -64,6 +65,7 @@ class PartsLoader {
     std::shared_ptr<Parts> parts = std::make_shared<Parts>();
     std::shared_ptr<Parts> log;           // if head.logged
     std::optional<ValueBuilder> builder;  // none: the value stays on the device
+    int64_t field_due_ms = INT64_MAX;     // No field of it expires earlier.
   };
 
   Status add_head(const RecordKey& record, std::string_view image);

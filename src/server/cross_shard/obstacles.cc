@@ -4,17 +4,15 @@
 #include <vector>
 
 #include "base/mutant.h"
-#include "store/types/hash.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
 
-// A hash with fields that expire is never cold.
 bool is_due(const Object* object, int64_t now_ms) {
   if (object == nullptr) return false;
   if (object->expire_at_ms() != 0 && object->expire_at_ms() <= now_ms) return true;
-  return object->type() == ObjectType::kHash && !object->cold() &&
-         hash_next_expiry_ms(object->collection()) <= now_ms;
+  return next_field_expiry_ms(*object) <= now_ms;
 }
 
 const KeyLocks::Owner* holder_in_the_way(Shard& shard, DbId db, const KeyRef& key, bool writes,

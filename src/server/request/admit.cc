@@ -103,8 +103,8 @@ bool Session::may_wait_for_readers() const {
     return BlockReason::kReaders;
   }
   server_.memory().want(command, args, settings.db);
-  const bool may_add = (flags & kDenyOom) != 0 || command.keeps_values ||
-                       (flags & (kMayReplicate | kPubSub)) == kMayReplicate;
+  const bool may_add =
+      (flags & kDenyOom) != 0 || (flags & (kMayReplicate | kPubSub)) == kMayReplicate;
   return may_add && server_.admission().lacks_memory(id()) ? BlockReason::kMemory
                                                            : BlockReason::kNone;
 }

@@ -14,6 +14,10 @@ namespace {
 
 bool has_cold_pages(Shard& shard) { return shard.keyspace().parts().cold_count() > 0; }
 
+bool may_have_cold_fields(Shard& shard) {
+  return shard.keyspace().cold().count() > 0 && shard.keyspace().has_expiring_fields();
+}
+
 uint64_t elements_of(const Needs::Found& found) {
   const Object* object = found.object;
   if (object == nullptr || !object->is_collection()) return 0;
@@ -47,17 +51,20 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
   spec_ = &command.spec;
   if (command.spec.needs != nullptr) command.spec.needs(*this);
   std::vector<FoundKey> keys;
-  if (!command.reads_values || !shards.any(has_cold_data) ||
+  if (!shards.any(command.reads_values ? has_cold_data : may_have_cold_fields) ||
       !find_keys(command.spec, args, &keys)) {
     return;
   }
   for (const FoundKey& key : keys) {
     Found found = find(key.index);
+    if (found.object == nullptr) continue;
     found.is_guess = command.has(kNoMandatoryKeys);
-    const bool knows_length = command.reads_length && found.object != nullptr &&
-                              found.object->cold() && found.object->cold_size().length > 0;
-    if (!knows_length)
+    const bool knows_enough =
+        !command.reads_values ||
+        (command.reads_length && found.object->cold() && found.object->cold_size().length > 0);
+    if (!knows_enough || found.shard->cold_values().hides_due_fields(*found.object)) {
       add_value(std::move(found), command.walks_pages ? Pages::kIfFew : Pages::kNone);
+    }
   }
 }
 

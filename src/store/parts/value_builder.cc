@@ -17,6 +17,20 @@
 
 namespace holdfast {
 
+int64_t earliest_field_expiry_ms(std::string_view changes) {
+  int64_t earliest_ms = INT64_MAX;
+  for (Reader in(changes); in.ok() && !in.at_end();) {
+    const auto type = in.fixed<EffectType>();
+    Reader operands(in.sized_bytes());
+    while (type == EffectType::kHashExpire && operands.ok() && !operands.at_end()) {
+      const auto at_ms = static_cast<int64_t>(operands.varint());
+      operands.sized_bytes();
+      if (at_ms > 0) earliest_ms = std::min(earliest_ms, at_ms);
+    }
+  }
+  return earliest_ms;
+}
+
 ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
                            const CollectionLimits& limits, bool at_once)
     : type_(type), size_(size), log_(is_queue(type) ? nullptr : &parts), limits_(limits) {

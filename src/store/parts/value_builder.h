@@ -14,6 +14,9 @@
 
 namespace holdfast {
 
+// Returns the earliest expiry that a part of a change log gives to a field, or INT64_MAX.
+int64_t earliest_field_expiry_ms(std::string_view changes);
+
 class ValueBuilder {
  public:
   // `size`: as the head has it. `parts`: those that will be added. `at_once`: nobody else needs the

@@ -16,11 +16,16 @@
 #include "store/types/hash.h"
 #include "store/types/hash_forms.h"
 #include "store/types/list.h"
+#include "store/types/live_hash.h"
 #include "store/types/set.h"
 #include "store/types/stream/stream.h"
 
 namespace holdfast {
 namespace {
+
+bool needs_translation(const Object& object, RdbDialect dialect) {
+  return dialect != RdbDialect::kRedis74 && next_field_expiry_ms(object) != kNoFieldExpires;
+}
 
 // A list or stream has a node in the file for each page, and a hash or set has the page's entries.
 class PagesDump final : public RdbLargeDump {
@@ -163,8 +168,13 @@ class StringDump final : public RdbLargeDump {
 // A value that is on the device only is built outside of the keyspace, where nothing changes it.
 class ColdDump final : public RdbLargeDump {
  public:
-  ColdDump(ObjectType type, const PartStore::StoredHead& head, Keyspace& keyspace)
-      : type_(type), size_(head.size), keyspace_(keyspace), reader_(head.hold, {}) {}
+  ColdDump(ObjectType type, const PartStore::StoredHead& head, Keyspace& keyspace,
+           RdbDialect dialect)
+      : type_(type),
+        dialect_(dialect),
+        size_(head.size),
+        keyspace_(keyspace),
+        reader_(head.hold, {}) {}
   // A hold that is lost may be of a keyspace that is gone.
   ~ColdDump() override {
     dump_.reset();
@@ -190,6 +200,13 @@ class ColdDump final : public RdbLargeDump {
     expect_sound(builder_->finish({}));
     object_ = builder_->take({}, 0, false);
     builder_.reset();
+    if (needs_translation(*object_, dialect_)) {
+      std::string encoded;
+      kHashType.encode(object_->collection(), &encoded);
+      out->append(dialect_ == RdbDialect::kValkey9 ? for_valkey_9(encoded)
+                                                   : for_redis_7_0(encoded, &left_out));
+      return Step::kEnd;
+    }
     if (object_->is_collection()) {
       dump_ = std::make_unique<TableDump>(*object_, limits.part_bytes);
     } else {
@@ -204,6 +221,7 @@ class ColdDump final : public RdbLargeDump {
   }
 
   const ObjectType type_;
+  const RdbDialect dialect_;
   const uint64_t size_;
   Keyspace& keyspace_;
   PartReader reader_;
@@ -220,16 +238,15 @@ std::unique_ptr<RdbLargeDump> RdbLargeDump::of(const Object& object, Keyspace& k
   const CollectionLimits& limits = keyspace.limits();
   if (object.cold()) {
     const PartStore::StoredHead* head = keyspace.parts().head(object.ref());
-    return head == nullptr ? nullptr : std::make_unique<ColdDump>(object.type(), *head, keyspace);
+    return head == nullptr ? nullptr
+                           : std::make_unique<ColdDump>(object.type(), *head, keyspace, dialect);
   }
   if (pages_of(object, limits) != nullptr) return std::make_unique<PagesDump>(object, dialect);
   if (object.memory() < limits.large_bytes) return nullptr;
   if (object.encoding() == Encoding::kLarge) {
     return std::make_unique<StringDump>(object.large()->value, limits.part_bytes);
   }
-  const bool translated = dialect != RdbDialect::kRedis74 && object.type() == ObjectType::kHash &&
-                          hash_next_expiry_ms(object.collection()) != kNoFieldExpires;
-  if (translated || !has_pieces(object)) return nullptr;
+  if (needs_translation(object, dialect) || !has_pieces(object)) return nullptr;
   return std::make_unique<TableDump>(object, limits.part_bytes);
 }
 

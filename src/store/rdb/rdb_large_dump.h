@@ -31,7 +31,7 @@ class RdbLargeDump {
   // Appends the next bytes, if there are some yet; the first is the type. Throws ValueUnreadable.
   virtual Step step(std::string* out) = 0;
 
-  // For Redis 7.0, the steps of a hash in pages put the expiries of its fields here instead.
+  // For Redis 7.0, the steps of a hash put the expiries of its fields here instead.
   std::vector<FieldExpiry> left_out;
 };
 

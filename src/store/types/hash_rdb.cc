@@ -225,6 +225,13 @@ std::unique_ptr<CollectionImage> begin_hash_image(const Collection& hash) {
       });
 }
 
+int64_t encoded_next_expiry_ms(std::string_view encoded) {
+  Reader in(encoded);
+  const char type = in.fixed<char>();
+  if (type != kRdbHashExpiring && type != kRdbHashExpiringListpack) return kNoFieldExpires;
+  return std::max<int64_t>(in.fixed<int64_t>(), 1);
+}
+
 bool decode_hash(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
   switch (static_cast<char>(rdb_type)) {
     case kRdbHash:

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "base/assert.h"
-#include "store/types/hash.h"
 
 namespace holdfast {
 

@@ -229,16 +229,6 @@ def test_values_leave_memory_when_a_volatile_policy_has_nothing_to_evict():
         check_equal(c("DBSIZE"), 1)
 
 
-def test_hexpire_does_not_fill_memory_with_cold_hashes():
-    with Server("memory.limit=16mb") as server, server.client() as c:
-        send(c, (("HSET", i, "f", noise(i, 20_000)) for i in range(5000)), 20)
-        replies = [c.pipeline([("HEXPIRE", i, 1000, "FIELDS", 1, "f")])[0] for i in range(5000)]
-        check_equal(replies[0], [1])
-        check(str(replies[-1]).startswith("OOM"), f"the last reply is {replies[-1]}")
-        check_peak(server, 16)
-        check_equal(c("HEXPIRE", 0, 2000, "FIELDS", 1, "f"), [1], "a field that expires already")
-
-
 def test_cutting_a_hash_that_outgrows_memory_keeps_the_bound():
     with Server("memory.limit=128mb") as server, server.client() as c:
         send(c, (("HSET", "large", i, noise(i, 1000)) for i in range(150_000)))

@@ -16,8 +16,8 @@
 
 namespace holdfast {
 
-// A hash with fields that expire is never cold. A borrowed one is judged by the shard that lends
-// it.
+// A hash is found cold only if none of its fields is due. A borrowed one is judged by the shard
+// that lends it.
 LiveFields::LiveFields(const CommandContext& c, const Object* hash) : hash_(hash) {
   if (hash == nullptr || hash->cold()) return;
   HF_ASSERT(hash->type() == ObjectType::kHash);

@@ -12,9 +12,7 @@
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
 #include "server/request/needs.h"
-#include "server/server.h"
 #include "store/distinct_names.h"
-#include "store/parts/paged_table.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -62,22 +60,6 @@ bool parse_field_time(CommandContext& c, size_t i, int64_t base_ms, int64_t unit
   return true;
 }
 
-// A field that begins to expire keeps a hash without pages in memory. Redis lets these commands run
-// whatever the memory, so they are refused only once the limit has been passed by far.
-bool refuses_to_keep(CommandContext& c, const Lookup& hash, FieldArguments named) {
-  if (!hash || !c.server.memory().is_far_over() || !c.keyspace().parts().cools()) return false;
-  const bool could_leave =
-      paged_table(hash.collection()) == nullptr && hash.object->has_ref() &&
-      hash_next_expiry_ms(hash.collection()) == kNoFieldExpires &&
-      collection_type(ObjectType::kHash).memory(hash.collection()) >= ColdObjects::kMinBytes;
-  if (!could_leave || c.from_source()) return false;
-  LiveFields fields(c, hash.object);
-  const auto begins = [&fields](std::string_view field) { return fields.expiry(field) == 0; };
-  if (std::ranges::none_of(named, begins)) return false;
-  c.fail(errors::kOutOfMemory);
-  return true;
-}
-
 void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   int64_t at_ms;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
@@ -89,7 +71,6 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   if (!parse_last_fields(c, conditional ? 4 : 3, &named, kNoCount)) return;
 
   const bool passed = c.has_passed(at_ms);
-  if (!passed && refuses_to_keep(c, hash, named)) return;
   const uint64_t size = hash.size();
   uint64_t deleted = 0;
   std::string& operands = c.operands();
@@ -305,7 +286,6 @@ void hgetex_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   const bool passed = options.has_time() && c.has_passed(options.at_ms);
-  if (options.has_time() && !passed && refuses_to_keep(c, hash, options.named)) return;
   reply_values(c, hash, options.named, passed);
   if (!hash || options.expiry == 0) return;
   if (passed) return erase_fields(c, hash, options.named, 1);

@@ -1,0 +1,106 @@
+"""Hashes leave memory although their fields expire, and no field is seen after its time.
+
+The fixtures check that each server's resident memory keeps its bound, also at a start.
+"""
+import random
+import time
+
+from fixtures.group import Group
+from fixtures.harness import Server, check, check_equal, info, main, wait_for
+
+LIMIT = "memory.limit=16mb"
+NOISE = random.Random(1).randbytes(20_000)
+
+
+def send(client, commands, at_once=500):
+    commands = list(commands)
+    for start in range(0, len(commands), at_once):
+        replies = client.pipeline(commands[start:start + at_once])
+        check_equal([r for r in replies if isinstance(r, Exception)][:1], [], "errors")
+
+
+def in_ms(seconds):
+    return int((time.time() + seconds) * 1000)
+
+
+def wait_until(at_ms):
+    wait_for("the time of expiry", lambda: in_ms(0) > at_ms)
+
+
+def reads_on_the_spot(client):
+    return int(info(client)["cold_values_waited_for"])
+
+
+def test_sessions_with_an_expiring_field_leave_memory():
+    count = 100_000
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        send(c, (("HSETEX", i, "EX", 1000, "FIELDS", 1, "token", NOISE[:200]) for i in range(count)))
+        check_equal(c("SET", "other", NOISE), "OK")
+        send(c, (("HPEXPIRE", i, 1000, "FIELDS", 1, "token") for i in range(0, count, 10)))
+        wait_for("the fields to expire", lambda: c("DBSIZE") == 90_001, 60)
+        check_equal([c("HGET", 1, "token"), reads_on_the_spot(c)], [NOISE[:200], 0])
+
+
+def test_hashes_of_one_slot_that_are_due_together_keep_the_bound():
+    keys = [f"{{app}}{i}" for i in range(4000)]
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        send(c, (("HSET", key, "data", NOISE, "token", "t") for key in keys), 20)
+        send(c, (("HPEXPIRE", key, 100, "FIELDS", 1, "token") for key in keys), 20)
+        c("CONFIG", "SET", "notify-keyspace-events", "Eh")
+        with server.client(timeout=60) as listener:
+            listener("SUBSCRIBE", "__keyevent@0__:hexpired")
+            c("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+            check_equal(sorted(listener.read()[2].decode() for _ in keys), sorted(keys))
+
+
+def fill(client, at_ms):
+    for key in "half", "gone", "also gone":
+        client("HSETEX", key, "PXAT", at_ms, "FIELDS", 1, "token", NOISE[:200])
+    client("HSET", "half", "name", "Ada")
+
+
+def check_fields_are_gone(client):
+    before = reads_on_the_spot(client)
+    check_equal([client("HLEN", "half"), client("EXISTS", "gone")], [1, 0])
+    check_equal(client.pipeline([("MULTI",), ("TYPE", "also gone"), ("EXEC",)])[2], ["none"])
+    check_equal(reads_on_the_spot(client), before, "reads on the spot")
+
+
+def test_due_fields_of_cold_hashes_are_not_seen_at_a_replica():
+    with Group() as group:
+        primary = group.primary()
+        node = primary % 3 + 1
+        with group.client(primary) as c, group.client(node) as replica:
+            c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            fill(c, at_ms := in_ms(1))
+            wait_for("the replica", lambda: group.caught_up(primary, node))
+            group.wait_applied(node)
+            for each in replica, c:
+                each("SAVE")
+                check(each("DEBUG", "COOL") > 0, "nothing has left memory")
+            wait_until(at_ms)
+            replica("READONLY")
+            check_fields_are_gone(replica)
+            check_fields_are_gone(c)
+
+
+def test_a_start_knows_when_the_fields_of_hashes_that_it_leaves_on_disk_are_due():
+    with Server() as server:
+        with server.client() as c:
+            c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            send(c, (("SET", i, NOISE) for i in range(1500)), 20)
+            c("SAVE")
+            send(c, (("HSET", "large", i, NOISE) for i in range(100)), 20)
+            c("HPEXPIREAT", "large", at_ms := in_ms(1), "FIELDS", 100, *range(100))
+            fill(c, at_ms)
+            c("SAVE")
+        server.kill()
+        server.start(LIMIT)
+        with server.client() as c:
+            wait_for("the fields to expire", lambda: c("DBSIZE") == 1501)
+            check_fields_are_gone(c)
+
+
+if __name__ == "__main__":
+    main(globals())
