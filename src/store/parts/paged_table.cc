@@ -1,9 +1,7 @@
-// See paged_table.h.
+// See paged_table.h. This file finds, cuts and reads pages.
 #include "store/parts/paged_table.h"
 
 #include <algorithm>
-#include <ranges>
-#include <tuple>
 
 #include "base/assert.h"
 #include "store/parts/excerpt_reader.h"
@@ -32,38 +30,8 @@ PageEntry as_page_entry(const HashEntry& entry) {
 }
 PageEntry as_page_entry(const SetEntry& entry) { return {entry.member(), {}, 0}; }
 
-bool adds_name(EffectType type) {
-  return type == EffectType::kHashSet || type == EffectType::kHashUpdate ||
-         type == EffectType::kSetAdd;
-}
-
-bool removes_name(EffectType type) {
-  return type == EffectType::kHashDelete || type == EffectType::kSetRemove;
-}
-
-bool changes_page(EffectType type, bool is_there) {
-  return is_there ? type != EffectType::kSetAdd : adds_name(type);
-}
-
-PageEntry edited_entry(EffectType type, const PageEntry& was, const PageEntry& operand) {
-  return {operand.field(), (type == EffectType::kHashExpire ? was : operand).value(),
-          (type == EffectType::kHashUpdate ? was : operand).expire_at_ms()};
-}
-
-PageEntry take_operand(EffectType type, Reader& in) {
-  const auto at_ms = static_cast<int64_t>(type == EffectType::kHashExpire ? in.varint() : 0);
-  const std::string_view name = in.sized_bytes();
-  const bool has_value = type == EffectType::kHashSet || type == EffectType::kHashUpdate;
-  return {name, has_value ? in.sized_bytes() : std::string_view(), at_ms};
-}
-
 // A page has up to 16 KiB.
 size_t table_page_bytes(const CollectionLimits& limits) { return limits.part_bytes * 2 / 7; }
-
-void make_distinct(std::vector<Part*>* pages) {
-  std::ranges::sort(*pages, {}, &Part::from);
-  pages->erase(std::ranges::unique(*pages).begin(), pages->end());
-}
 
 }  // namespace
 
@@ -174,6 +142,11 @@ Part* PagedTable::page_at(uint32_t position) {
                                                                          : listed_page(position);
 }
 
+void PagedTable::make_distinct(std::vector<Part*>* pages) {
+  std::ranges::sort(*pages, {}, &Part::from);
+  pages->erase(std::ranges::unique(*pages).begin(), pages->end());
+}
+
 std::vector<Part*> PagedTable::pages_of(std::span<const std::string_view> names) const {
   std::vector<Part*> pages;
   for (const std::string_view name : names) {
@@ -181,12 +154,6 @@ std::vector<Part*> PagedTable::pages_of(std::span<const std::string_view> names)
   }
   make_distinct(&pages);
   return pages;
-}
-
-std::vector<std::string_view> PagedTable::names_in(EffectType type, Reader operands) {
-  std::vector<std::string_view> names;
-  while (operands.ok() && !operands.at_end()) names.push_back(take_operand(type, operands).field());
-  return names;
 }
 
 PagedTable::Demand PagedTable::demand_of(std::span<const std::string_view> names) const {
@@ -337,168 +304,8 @@ Part* PagedTable::pick_page(Random& random) {
   }
 }
 
-bool PagedTable::draws_in_turns(uint64_t count) const {
-  const PartStore* store = pages_->store();
-  if (store == nullptr || count < 2 || listed_.empty()) return false;
-  const uint64_t bytes = pages_->bytes();
-  const uint64_t page_bytes = std::min<uint64_t>(count, listed_.size()) * (bytes / listed_.size());
-  const uint64_t excerpt_bytes = count * (Excerpt::kBytesOfName + bytes / size_);
-  return pages_->takes_turns(page_bytes, excerpt_bytes) && store->has_room(excerpt_bytes) &&
-         !is_in_memory();
-}
-
-bool PagedTable::has_drawn() {
-  if (drawn_.empty()) return false;
-  if (pages_->store() == nullptr || !pages_->leases().lasts(drawn_lease_)) forget_drawn();
-  return !drawn_.empty();
-}
-
-// Returns nothing for a name that is absent, or would have to be read.
-std::optional<PageEntry> PagedTable::find_drawn(uint64_t hash) const {
-  const auto position = static_cast<uint32_t>(HashTable::Table::position_of(hash));
-  const Part* page = listed_page(position);
-  std::optional<PageEntry> found;
-  const auto look_at = [&](const PageEntry& entry) {
-    if (!found && hash_of_name(entry.field()) == hash) found = entry;
-  };
-  if (page != nullptr && page->data != nullptr) {
-    const TablePage entries(*page, page->bytes());
-    uint32_t at = entries.lower_bound(position);
-    while (at < entries.count() && entries.position(at) == position) look_at(entries.entry(at++));
-  } else if (page != nullptr && page->excerpt != nullptr) {
-    page->excerpt->visit(look_at);
-  }
-  return found;
-}
-
-// Some more are drawn than are missing, because others may remove or take some meanwhile.
-void PagedTable::expect_drawn(uint64_t count, Random& random) {
-  if (has_drawn()) std::erase_if(drawn_, [this](uint64_t hash) { return !find_drawn(hash); });
-  if (drawn_.size() >= count) return;
-  const bool defers = pages_->store()->defers_reads();
-  std::vector<PageDraw> draws(defers ? count - drawn_.size() + count / 8 + 8 : count);
-  const Part* page = nullptr;
-  for (PageDraw& draw : draws) {
-    page = pick_page(random);
-    const uint64_t position = page->from + random.below(uint64_t{page->to} - page->from + 1);
-    draw = {static_cast<uint32_t>(position), static_cast<uint32_t>(random.next())};
-  }
-  if (defers) throw PageIsCold{page, {}, std::move(draws)};
-  ExcerptReader reader;
-  reader.add(*this, draws);
-  reader.read_on_the_spot();
-}
-
-// A request that starts over would pick other pages, and never find them in memory. So the picks
-// are kept, and go to whoever draws once their pages have come.
-void PagedTable::expect_draws(uint64_t count, Random& random) {
-  if (draws_in_turns(count)) return expect_drawn(count, random);
-  if (count > listed_.size() + 1) return load_all();
-  std::vector<Part*> pages;
-  uint64_t ready = 0;
-  std::erase_if(picked_, [&](uint32_t position) {
-    const Part* page = listed_page(position);
-    if (page != nullptr && page->data != nullptr) ++ready;
-    return page == nullptr || (page->data == nullptr && !page->fetching);
-  });
-  for (; ready < count; ++ready) picked_.push_back(pages.emplace_back(pick_page(random))->from);
-  make_distinct(&pages);
-  pages_->load(pages);
-}
-
-PageEntry PagedTable::draw(Random& random) {
-  HF_ASSERT(size_ > 0);
-  while (has_drawn()) {
-    std::swap(drawn_[random.below(drawn_.size())], drawn_.back());
-    const std::optional<PageEntry> entry = find_drawn(drawn_.back());
-    drawn_.pop_back();
-    if (entry) return *entry;
-  }
-  while (true) {
-    for (size_t i = picked_.size(); i-- > 0;) {
-      Part* page = listed_page(picked_[i]);
-      if (page == nullptr || page->data == nullptr) continue;
-      picked_.erase(picked_.begin() + static_cast<ptrdiff_t>(i));
-      return read(*page).entry(static_cast<uint32_t>(random.below(page->count)));
-    }
-    expect_draws(1, random);
-  }
-}
-
 const HashTable* PagedTable::uncut_hash() const {
   return type_ == ObjectType::kHash ? static_cast<const HashTable*>(table_.data) : nullptr;
-}
-
-int64_t PagedTable::next_expiry_ms() const {
-  const HashTable* rest = uncut_hash();
-  return std::min(due_.empty() ? INT64_MAX : due_.begin()->first,
-                  rest == nullptr ? INT64_MAX : rest->next_expiry_ms());
-}
-
-void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const {
-  if (const HashTable* rest = uncut_hash()) {
-    rest->visit_due(now_ms, limit, [&](const HashEntry* entry) {
-      --limit;
-      visit(as_page_entry(*entry));
-    });
-  }
-  const auto visit_if_due = [&](const PageEntry& entry) {
-    if (limit == 0 || entry.expire_at_ms() == 0 || entry.expire_at_ms() > now_ms) return;
-    --limit;
-    visit(entry);
-  };
-  for (const auto& [due_ms, page] : due_) {
-    if (due_ms > now_ms || limit == 0) return;
-    if (page->data != nullptr) {
-      const TablePage entries(*page, page->bytes());
-      for (uint32_t i = 0; i < entries.count(); ++i) visit_if_due(entries.entry(i));
-    } else if (page->excerpt != nullptr) {
-      page->excerpt->visit(visit_if_due);
-    }
-  }
-}
-
-std::vector<Part*> PagedTable::cold_due_pages(int64_t now_ms) const {
-  constexpr uint64_t kMaxBytes = 1 << 20;
-  std::vector<Part*> cold;
-  uint64_t bytes = 0;
-  for (const auto& [due_ms, page] : due_) {
-    if (due_ms > now_ms || bytes >= kMaxBytes) break;
-    if (page->data == nullptr) bytes += cold.emplace_back(page)->size;
-  }
-  return cold;
-}
-
-uint64_t PagedTable::count_due(int64_t now_ms) const {
-  pages_->load(cold_due_pages(now_ms));
-  uint64_t count = 0;
-  if (const HashTable* rest = uncut_hash()) {
-    rest->visit_due(now_ms, UINT32_MAX, [&count](const HashEntry*) { ++count; });
-  }
-  for (const auto& [due_ms, page] : due_) {
-    if (due_ms > now_ms) break;
-    const std::string bytes = page->data == nullptr ? pages_->read(*page) : std::string();
-    count += TablePage(*page, bytes.empty() ? page->bytes() : bytes).count_due(now_ms);
-  }
-  return count;
-}
-
-bool PagedTable::has_live_field(int64_t now_ms) const {
-  uint64_t in_doubt = 0;
-  if (const HashTable* rest = uncut_hash()) {
-    rest->visit_due(now_ms, UINT32_MAX, [&in_doubt](const HashEntry*) { ++in_doubt; });
-  }
-  auto pages = due_ | std::views::take_while([now_ms](auto due) { return due.first <= now_ms; }) |
-               std::views::values;
-  for (const Part* page : pages) in_doubt += page->count;
-  PageWalk walk;
-  return in_doubt < size_ ||
-         std::ranges::any_of(
-             pages,
-             [&](Part* page) {
-               return TablePage(*page, {walk.enter(*page), page->size}).count_due(now_ms) <
-                      page->count;
-             });
 }
 
 PagedTable::Cursor::Cursor(PagedTable& table) : table_(table) { table.cut_some(UINT64_MAX); }
@@ -511,162 +318,6 @@ std::optional<PageEntry> PagedTable::Cursor::next() {
     next_entry_ = 0;
   }
   return page_.entry(next_entry_++);
-}
-
-// --- changing ---
-
-// Each page is made anew only once. Of the operands with one name, the last decides.
-void PagedTable::apply(EffectType type, Reader& operands) {
-  std::vector<Operand> all;
-  while (operands.ok() && !operands.at_end()) {
-    const PageEntry entry = take_operand(type, operands);
-    if (operands.ok()) all.push_back({position_of(entry.field()), entry});
-  }
-  const auto name_of = [](const Operand& each) {
-    return std::pair(each.position, each.entry.field());
-  };
-  std::ranges::reverse(all);
-  std::ranges::stable_sort(all, {}, name_of);
-  all.erase(std::ranges::unique(all, {}, name_of).begin(), all.end());
-  for (std::span rest(all); !rest.empty();) rest = rest.subspan(edit(type, rest));
-}
-
-// Applies the operands that are for the same page as the first, and returns their number.
-size_t PagedTable::edit(EffectType type, std::span<Operand> operands) {
-  const uint32_t position = operands.front().position;
-  Part* page = page_at(position);
-  const Range range = page == nullptr ? free_range(position) : Range{page->from, page->to};
-  operands = {operands.begin(),
-              std::ranges::upper_bound(operands, range.to, {}, &Operand::position)};
-  if (page != nullptr && page->data == nullptr) {
-    patch(type, operands, *page);
-    return operands.size();
-  }
-  const TablePage old = page == nullptr ? TablePage() : TablePage(*page, page->bytes());
-  size_t bytes = old.bytes_of(0, old.count());
-  for (Operand& each : operands) {
-    const std::optional<uint32_t> found = old.find(each.position, each.entry.field());
-    each.is_there = found.has_value();
-    each.index = found ? *found : old.lower_bound(each.position);
-    bytes += each.entry.field().size() + each.entry.value().size() + 2 * kMaxVarintBytes;
-  }
-  const auto changes = [type](const Operand& each) { return changes_page(type, each.is_there); };
-  if (std::ranges::none_of(operands, changes)) return operands.size();
-  // Names of one position are in no order in a page.
-  std::ranges::sort(operands, {}, [](const Operand& each) {
-    return std::tuple(each.index, each.is_there, each.position, each.entry.field());
-  });
-
-  const bool removes = removes_name(type);
-  PageMaker made(bytes);
-  uint32_t copied = 0;
-  for (const Operand& each : operands) {
-    if (!changes(each)) continue;
-    made.add(old, copied, each.index);
-    copied = each.index + (each.is_there ? 1 : 0);
-    if (removes) continue;
-    const PageEntry was = each.is_there ? old.entry(each.index) : PageEntry();
-    made.add(each.position, edited_entry(type, was, each.entry));
-  }
-  made.add(old, copied, old.count());
-  size_ = size_ + made.page().count() - old.count();
-  const size_t replaced = page == nullptr ? 0 : 1, index = index_behind(position) - replaced;
-  replace(index, replaced, made.page(), range);
-  if (removes && made.page().count() > 0) join_if_small(index);
-  return operands.size();
-}
-
-// A hold may see the old page, so the new one gets a copy of its excerpt.
-void PagedTable::patch(EffectType type, std::span<const Operand> operands, Part& page) {
-  HF_ASSERT(page.excerpt != nullptr);  // V5
-  std::optional<Excerpt> made;
-  for (const Operand& each : operands) {
-    const PageName name{each.position, each.entry.field()};
-    const std::optional<PageEntry> was = page.excerpt->find(name);
-    if (!changes_page(type, was.has_value())) continue;
-    if (!made) made = *page.excerpt;
-    const PageEntry entry = edited_entry(type, was.value_or(PageEntry()), each.entry);
-    made->put(name, removes_name(type) ? std::nullopt : std::optional(entry));
-  }
-  if (!made) return;
-  if (made->base == nullptr) made->base = &page;
-  const uint32_t count = made->applied_to({}).count;
-  size_ = size_ + count - page.count;
-  std::vector<Listed> fresh;
-  if (count > 0) divide(std::move(*made), {page.from, page.to}, &fresh);
-  replace(index_behind(page.from) - 1, 1, fresh);
-}
-
-// Only a neighbour that is in memory is joined (P4), and only when nothing lies between them (P2).
-void PagedTable::join_if_small(size_t index) {
-  if (table_.data != nullptr || listed_[index].page->size > page_bytes_ / 4) return;
-  for (size_t low = std::max<size_t>(index, 1) - 1; low <= index && low + 1 < listed_.size();
-       ++low) {
-    const Part &first = *listed_[low].page, &second = *listed_[low + 1].page;
-    if (first.data == nullptr || second.data == nullptr) continue;
-    if (uint64_t{first.size} + second.size > page_bytes_ * 3 / 4) continue;
-    PageMaker made(page_bytes_);
-    for (const Part* page : {&first, &second}) made.add({*page, page->bytes()}, 0, page->count);
-    return replace(low, 2, made.page(), {first.from, second.to});
-  }
-}
-
-// Puts pages with these entries, if there are any, in the place of `count` pages.
-void PagedTable::replace(size_t index, size_t count, const TablePage& entries, Range range) {
-  std::vector<Listed> fresh;
-  if (entries.count() > 0) divide(entries, 0, entries.count(), range, &fresh);
-  replace(index, count, fresh);
-}
-
-void PagedTable::replace(size_t index, size_t count, std::span<const Listed> fresh) {
-  const auto place = listed_.begin() + static_cast<ptrdiff_t>(index);
-  for (const Listed& each : fresh) {
-    each.page->edited = count > 0;
-    pages_->insert_unwritten(each.page, place == listed_.end() ? nullptr : place->page);
-    count_page(*each.page);
-  }
-  for (const Listed& old : std::span(place, count)) {
-    due_.erase({old.page->due_ms, old.page});
-    pages_->drop(old.page);
-  }
-  if (fresh.size() == count) {
-    std::ranges::copy(fresh, place);
-  } else {
-    listed_.insert(listed_.erase(place, place + static_cast<ptrdiff_t>(count)), fresh.begin(),
-                   fresh.end());
-  }
-}
-
-void PagedTable::divide(Excerpt excerpt, Range range, std::vector<Listed>* out) const {
-  PartLabel label = excerpt.applied_to({});
-  uint32_t border = 0;
-  if (auto upper = label.size > page_bytes_ ? excerpt.split(&border) : std::nullopt) {
-    HF_ASSERT(range.from < border && border <= range.to);  // P1
-    divide(std::move(excerpt), {range.from, border - 1}, out);
-    return divide(std::move(*upper), {border, range.to}, out);
-  }
-  HF_ASSERT(label.count > 0);  // P1
-  label.from = range.from;
-  label.to = range.to;
-  auto* page = new Part();
-  static_cast<PartLabel&>(*page) = label;
-  page->excerpt = new Excerpt(std::move(excerpt));
-  out->push_back({range.from, page});
-}
-
-// Names of one position stay together, because a scan cannot stop between them.
-void PagedTable::divide(const TablePage& entries, uint32_t first, uint32_t end, Range range,
-                        std::vector<Listed>* out) const {
-  const uint32_t border = entries.position(first + (end - first) / 2);
-  const uint32_t middle = entries.lower_bound(border);
-  if (entries.bytes_of(first, end) > page_bytes_ && middle > first) {
-    divide(entries, first, middle, {range.from, border - 1}, out);
-    return divide(entries, middle, end, {border, range.to}, out);
-  }
-  Part* page = entries.make_part(first, end);
-  page->from = range.from;
-  page->to = range.to;
-  out->push_back({range.from, page});
 }
 
 }  // namespace holdfast

@@ -144,6 +144,7 @@ class PagedTable {
     bool is_there = false;
   };
 
+  static void make_distinct(std::vector<Part*>* pages);
   const HashTable* uncut_hash() const;
   uint64_t hash_of_name(std::string_view name) const;
   uint32_t position_of(std::string_view name) const;
