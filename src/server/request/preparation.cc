@@ -218,7 +218,7 @@ void Preparation::meet(Shard& shard, const PageIsCold& cold) {
   HF_ASSERT(may_start_over());
   if (!cold.draws.empty()) {
     reads_.excerpts().add(*cold.page->owner->table, cold.draws);
-    return start_over();
+    return ++draws_met_ <= kMaxDrawsMet ? look_again() : start_over();
   }
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
   const std::vector<Part*> pages =
@@ -231,6 +231,10 @@ void Preparation::meet(Shard& shard, const PageIsCold& cold) {
 // The reads grow by a share too, so that all runs together cost a bounded multiple of the last.
 void Preparation::start_over() {
   if (++starts_ >= kMaxStarts) reads_per_run_ += 1 + reads_per_run_ / 64;
+  look_again();
+}
+
+void Preparation::look_again() {
   reads_left_ = reads_per_run_;
   asked_ = kUnasked;
   wake_after(0);

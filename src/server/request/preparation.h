@@ -75,6 +75,7 @@ class Preparation final : public BranchPreparation {
 
  private:
   static constexpr int kMaxStarts = 5;
+  static constexpr int kMaxDrawsMet = 32;  // These are no starts, as each brings half as many more.
   static constexpr size_t kMaxSearches = 16;  // Each keeps a pointer for every page of its list.
   static constexpr uint64_t kShareOfLimit = 16;
   static constexpr size_t kUnasked = SIZE_MAX;
@@ -88,6 +89,7 @@ class Preparation final : public BranchPreparation {
 
   bool widen(const Needs& needs);
   void start_over();
+  void look_again();
   uint64_t limit() const { return memory_.bytes() > 0 ? memory_.bytes() : UINT64_MAX; }
   bool has_turn(uint64_t bytes);
   void give_turns();
@@ -105,7 +107,7 @@ class Preparation final : public BranchPreparation {
   size_t asked_ = kUnasked;  // values in the last round of reads
   uint64_t line_bytes_ = 0;  // for which it stands in the line; 0: it does not
   bool awaits_turn_ = false, awaits_blocks_ = false;
-  int starts_ = 0;
+  int starts_ = 0, draws_met_ = 0;
   uint64_t reads_per_run_ = 0, reads_left_ = 0;  // that a script may make on the spot
   std::set<Met> met_;
   uint64_t met_bytes_ = 0;

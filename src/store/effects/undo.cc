@@ -144,6 +144,7 @@ void Undo::clear() {
   if (notes_.capacity() > kKeptBytes) notes_.shrink_to_fit();
   copied_bytes_ = 0;
   begun_ = false;
+  keyspace_.parts().attempt = 0;
   feeds_.reset();
 }
 

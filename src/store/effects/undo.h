@@ -34,7 +34,10 @@ class Undo {
   Undo(const Undo&) = delete;
   Undo& operator=(const Undo&) = delete;
 
-  void begin() { begun_ = true; }
+  void begin() {
+    begun_ = true;
+    keyspace_.parts().attempt = ++attempts_;
+  }
   bool is_begun() const { return begun_; }
   // To be called right before the effect is applied as part of entry `seq`. If it throws
   // std::bad_alloc, nothing has changed. REQUIRES: the effect has a key or sets the feeds; a value
@@ -76,6 +79,7 @@ class Undo {
   std::string notes_;
   size_t copied_bytes_ = 0;
   bool begun_ = false;
+  uint64_t attempts_ = 0;
   DirtyKeys::Mark listed_;      // before the first step
   std::optional<Feeds> feeds_;  // as they were, if they changed
 };

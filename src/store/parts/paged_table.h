@@ -155,7 +155,12 @@ class PagedTable {
   Range free_range(uint32_t position) const;
   uint64_t cut(uint32_t position);
   Part* pick_page(Random& random);
+  uint64_t excerpt_bytes_of(uint64_t draws) const;
+  uint64_t drawn_before();
+  bool draws_again(uint64_t count);
   bool draws_in_turns(uint64_t count) const;
+  void draw_on_the_spot(std::span<const PageDraw> draws) const;
+  std::optional<PageEntry> take_draw(Random& random);
   void expect_drawn(uint64_t count, Random& random);
   std::optional<PageEntry> find_drawn(uint64_t hash) const;
   bool has_drawn();
@@ -183,6 +188,11 @@ class PagedTable {
   // Likewise the hashes of the names of a large draw, which count only while their lease lasts.
   std::vector<uint64_t> drawn_;
   ExcerptLease drawn_lease_ = 0;
+  // The last run of a script or transaction that has drawn (PartStore::attempt).
+  struct Attempt {
+    uint64_t number = 0, draws = 0;
+    bool is_in_memory = false;  // All pages are known to be, and none leaves within a run.
+  } attempt_;
 
   Collection table_;    // what is not cut yet; its data is null once all is
   uint64_t width_ = 0;  // positions that are cut at a time

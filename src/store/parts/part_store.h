@@ -192,6 +192,9 @@ class PartStore {
   bool collect(uint64_t limit);
   bool has_garbage() const;
 
+  // Numbers the runs of scripts and transactions that can be undone; 0 outside of them.
+  uint64_t attempt = 0;
+
  private:
   friend class Parts;
 

@@ -65,6 +65,23 @@ def test_a_set(run):
             check_equal(again("SMISMEMBER", "s", *popped), [0] * 5000)
 
 
+@pytest.mark.parametrize("run", [in_multi, in_script])
+def test_many_single_draws_in_one_request(run):
+    def repeat(*words):
+        if run is in_multi:
+            return c.pipeline([("MULTI",), *[words] * 5000, ("EXEC",)])[-1]
+        return c("EVAL", "local all = {} for i = 1, 5000 do all[i] = redis.call(unpack(ARGV)) end "
+                 "return all", 0, *words)
+
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        fill_set(c)
+        check(len(set(repeat("SRANDMEMBER", "s"))) > 4700, "too many members came twice")
+        popped = set(repeat("SPOP", "s"))
+        check_equal([len(popped), c("SCARD", "s")], [5000, COUNT - 5000])
+        check_equal(c("SMISMEMBER", "s", *popped), [0] * 5000)
+        check_equal(info(c)["cold_values_waited_for"], "0")
+
+
 def test_a_hash():
     old, new = b"o" * 250, b"new"
     with Server(LIMIT) as server, server.client(timeout=60) as c:
