@@ -15,7 +15,7 @@ namespace holdfast {
 namespace {
 
 bool has_live_field(const Collection& hash, int64_t now_ms) {
-  if (const PagedTable* paged = paged_table(hash)) return paged->has_live_field(now_ms);
+  if (PagedTable* paged = paged_table(hash)) return paged->has_live_field(now_ms);
   const HashTable* large = hash_table(hash);
   if (large != nullptr && large->expiring() < large->size()) return true;
   return hash_count_due(hash, now_ms) < hash_size(hash);

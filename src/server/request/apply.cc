@@ -50,8 +50,11 @@ bool may_meet_cold_data(const Shards& shards, uint32_t flags, const Transaction*
   };
   const bool has_script = (flags & kNoMandatoryKeys) != 0;
   return shards.any([&](Shard& shard) {
-    if (shard.keyspace().parts().cold_count() > 0 && (has_script || (flags & kUsesPages) != 0))
+    // Any command on a hash may have to count its due fields.
+    if (shard.keyspace().parts().cold_count() > 0 &&
+        (has_script || (flags & kUsesPages) != 0 || shard.keyspace().has_expiring_fields())) {
       return true;
+    }
     return shard.keyspace().cold().count() > 0 &&
            (has_script || (queue != nullptr && std::ranges::any_of(queue->commands(), finds_keys)));
   });

@@ -220,6 +220,16 @@ void Preparation::meet(Shard& shard, const PageIsCold& cold) {
     reads_.excerpts().add(*cold.page->owner->table, cold.draws);
     return ++draws_met_ <= kMaxDrawsMet ? look_again() : start_over();
   }
+  if (cold.due_by_ms != 0) {
+    // More fields become due meanwhile, so each start looks four times as far ahead as the last.
+    constexpr int64_t kAheadMs = 100;
+    const PagedTable& table = *cold.page->owner->table;
+    const int64_t until_ms = cold.due_by_ms + (kAheadMs << 2 * starts_);
+    reads_.excerpts().count_due(table,
+                                cold.needed.empty() ? table.due_pages(until_ms) : cold.needed,
+                                cold.due_by_ms, until_ms);
+    return start_over();
+  }
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
   const std::vector<Part*> pages =
       cold.needed.empty() ? shard.keyspace().parts().cold_pages_around(*cold.page, neighbours)

@@ -40,6 +40,14 @@ void ExcerptReader::add(const PagedTable& table, std::span<const PageDraw> draws
   for (const PageDraw& draw : draws) wanted_.push_back({source, draw.position, draw.chance});
 }
 
+void ExcerptReader::count_due(const PagedTable& table, std::span<Part* const> pages, int64_t now_ms,
+                              int64_t until_ms) {
+  HF_ASSERT(0 < now_ms && now_ms <= until_ms);
+  const size_t source = source_of(table);
+  for (const Part* page : pages)
+    wanted_.push_back({source, page->from, std::nullopt, {}, now_ms, until_ms});
+}
+
 // A shard that goes drops the callbacks of its reads.
 bool ExcerptReader::under_way() const {
   return fetching_bytes_ > 0 && std::ranges::any_of(sources_, [](const TableRead& source) {
@@ -47,8 +55,19 @@ bool ExcerptReader::under_way() const {
          });
 }
 
-bool ExcerptReader::are_at_hand(const Part& page, const Group& group) {
+// Null: none of the page's fields expires.
+DueCounts* ExcerptReader::counts_of(Part& page) {
+  auto& due = page.owner->table->due_;
+  const auto found = due.find({page.due_ms, &page});
+  return found == due.end() ? nullptr : &found->second;
+}
+
+bool ExcerptReader::are_at_hand(Part& page, const Group& group) {
   return std::ranges::all_of(group, [&page](const Wanted& one) {
+    if (one.now_ms != 0) {
+      const DueCounts* counts = counts_of(page);
+      return counts == nullptr || counts->end_ms() > one.until_ms;
+    }
     return !one.chance && is_at_hand(page, {one.position, one.name});
   });
 }
@@ -104,7 +123,9 @@ void ExcerptReader::go_on() {
   if (!under_way()) hand_over_draws();
 }
 
-// A value that fits well keeps its pages too, or it would be read again for each command.
+// A value that fits well keeps its pages too, or it would be read again for each command. A page
+// that is only counted is not kept, because the request would delete its fields and need the next
+// one.
 void ExcerptReader::fetch(const Part& page, Group group) {
   ++sources_[group.front().source].fetching;
   fetching_bytes_ += page.size;
@@ -118,7 +139,8 @@ void ExcerptReader::fetch(const Part& page, Group group) {
     } else if (bytes.ok()) {
       take(*found, bytes.value(), group);
       const Parts& pages = *found->owner;
-      if (pages.store()->has_room(4 * pages.bytes())) pages.keep(*found, bytes.value());
+      const bool keeps = group.front().now_ms == 0 && pages.store()->has_room(4 * pages.bytes());
+      if (keeps) pages.keep(*found, bytes.value());
     }
     go_on();
     arrived_();
@@ -138,12 +160,17 @@ void ExcerptReader::read_on_the_spot() {
   hand_over_draws();
 }
 
-// `bytes` may be empty if the page's excerpt knows all names.
+// `bytes` may be empty if all that is wanted of the page is at hand.
 void ExcerptReader::take(Part& page, std::string_view bytes, const Group& group) {
   TableRead& source = sources_[group.front().source];
   const TablePage entries = bytes.empty() ? TablePage() : TablePage(page, bytes);
   std::vector<PageName> names;
   for (const Wanted& one : group) {
+    if (one.now_ms != 0) {
+      DueCounts* counts = bytes.empty() ? nullptr : counts_of(page);
+      if (counts != nullptr) *counts = {entries, one.now_ms};
+      continue;
+    }
     if (!one.chance) {
       names.push_back({one.position, one.name});
       continue;
@@ -152,6 +179,7 @@ void ExcerptReader::take(Part& page, std::string_view bytes, const Group& group)
     names.push_back({entries.position(index), entries.entry(index).field()});
     source.drawn.push_back(source.pages->table->hash_of_name(names.back().text));
   }
+  if (names.empty()) return;
   std::ranges::sort(names);
   names.erase(std::ranges::unique(names).begin(), names.end());
   if (page.excerpt == nullptr) page.excerpt = new Excerpt();

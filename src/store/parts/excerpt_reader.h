@@ -35,6 +35,10 @@ class ExcerptReader {
   void add(const PagedTable& table, std::span<const std::string_view> names);
   // Once all is read, the table gets every name that this reader has drawn from it so far.
   void add(const PagedTable& table, std::span<const PageDraw> draws);
+  // The table gets the DueCounts of these pages at `now_ms`, unless those that it has will last
+  // beyond `until_ms`.
+  void count_due(const PagedTable& table, std::span<Part* const> pages, int64_t now_ms,
+                 int64_t until_ms);
   bool has_work() const { return !wanted_.empty(); }
 
   // One of these two reads what was added. The second throws like Parts::read().
@@ -58,12 +62,14 @@ class ExcerptReader {
     uint32_t position;
     std::optional<uint32_t> chance;  // of a draw
     std::string name = {};
+    int64_t now_ms = 0, until_ms = 0;  // of a count; 0 otherwise
   };
   // All that is wanted of one page.
   using Group = std::vector<Wanted>;
 
   size_t source_of(const PagedTable& table);
-  static bool are_at_hand(const Part& page, const Group& group);
+  static DueCounts* counts_of(Part& page);
+  static bool are_at_hand(Part& page, const Group& group);
   Part* page_of(const Wanted& wanted) const;
   Part* take_group(Group* group);
   void sort();

@@ -80,7 +80,7 @@ bool PagedTable::append_page(Part& page) {
 
 void PagedTable::count_page(Part& page) {
   max_count_ = std::max(max_count_, page.count);
-  if (page.due_ms != 0) due_.emplace(page.due_ms, &page);
+  if (page.due_ms != 0) due_.try_emplace({page.due_ms, &page});
 }
 
 size_t PagedTable::memory() const {

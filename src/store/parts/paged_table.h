@@ -23,9 +23,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -35,6 +35,7 @@
 #include "base/random.h"
 #include "options/collection_limits.h"
 #include "store/effects/effect_type.h"
+#include "store/parts/due_counts.h"
 #include "store/parts/excerpt.h"
 #include "store/parts/parts.h"
 #include "store/parts/table_page.h"
@@ -101,9 +102,10 @@ class PagedTable {
   void visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const;
   // The first cold pages with a field that is due, as many as may be read at a time.
   std::vector<Part*> cold_due_pages(int64_t now_ms) const;
-  // These two also look at cold pages. They keep only the first few that they read.
-  uint64_t count_due(int64_t now_ms) const;
-  bool has_live_field(int64_t now_ms) const;
+  std::vector<Part*> due_pages(int64_t now_ms) const;
+  // These two also look at cold pages, of which they keep only the DueCounts.
+  uint64_t count_due(int64_t now_ms);
+  bool has_live_field(int64_t now_ms);
 
   // Goes through all entries, and keeps only a few of the pages that it reads. An entry is valid
   // until the next call.
@@ -166,6 +168,9 @@ class PagedTable {
   bool has_drawn();
   void forget_drawn() { std::vector<uint64_t>().swap(drawn_); }
 
+  uint64_t count_uncut_due(int64_t now_ms) const;
+  uint32_t count_due(Part& page, DueCounts& counts, int64_t now_ms) const;
+
   size_t edit(EffectType type, std::span<Operand> operands);
   void patch(EffectType type, std::span<const Operand> operands, Part& page);
   void join_if_small(size_t index);
@@ -181,8 +186,9 @@ class PagedTable {
   std::shared_ptr<Parts> pages_;
   std::vector<Listed> listed_;
   uint64_t size_ = 0;
-  uint32_t max_count_ = 0;                   // No page has more entries.
-  std::set<std::pair<int64_t, Part*>> due_;  // pages with expiring fields, by the first expiry
+  uint32_t max_count_ = 0;  // No page has more entries.
+  // The pages with expiring fields, by the first expiry.
+  std::map<std::pair<int64_t, Part*>, DueCounts> due_;
   // Positions of pages that were drawn, for draws that had to wait until they were read.
   std::vector<uint32_t> picked_;
   // Likewise the hashes of the names of a large draw, which count only while their lease lasts.

@@ -3,13 +3,14 @@
 #include <ranges>
 
 #include "store/parts/paged_table.h"
+#include "store/parts/part_store.h"
 #include "store/types/hash_table.h"
 
 namespace holdfast {
 
 int64_t PagedTable::next_expiry_ms() const {
   const HashTable* rest = uncut_hash();
-  return std::min(due_.empty() ? INT64_MAX : due_.begin()->first,
+  return std::min(due_.empty() ? INT64_MAX : due_.begin()->first.first,
                   rest == nullptr ? INT64_MAX : rest->next_expiry_ms());
 }
 
@@ -25,7 +26,7 @@ void PagedTable::visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) c
     --limit;
     visit(entry);
   };
-  for (const auto& [due_ms, page] : due_) {
+  for (const auto& [due_ms, page] : due_ | std::views::keys) {
     if (due_ms > now_ms || limit == 0) return;
     if (page->data != nullptr) {
       const TablePage entries(*page, page->bytes());
@@ -40,43 +41,66 @@ std::vector<Part*> PagedTable::cold_due_pages(int64_t now_ms) const {
   constexpr uint64_t kMaxBytes = 1 << 20;
   std::vector<Part*> cold;
   uint64_t bytes = 0;
-  for (const auto& [due_ms, page] : due_) {
+  for (const auto& [due_ms, page] : due_ | std::views::keys) {
     if (due_ms > now_ms || bytes >= kMaxBytes) break;
     if (page->data == nullptr) bytes += cold.emplace_back(page)->size;
   }
   return cold;
 }
 
-uint64_t PagedTable::count_due(int64_t now_ms) const {
-  pages_->load(cold_due_pages(now_ms));
+std::vector<Part*> PagedTable::due_pages(int64_t now_ms) const {
+  std::vector<Part*> pages;
+  for (const auto& [due_ms, page] : due_ | std::views::keys) {
+    if (due_ms > now_ms) break;
+    pages.push_back(page);
+  }
+  return pages;
+}
+
+uint64_t PagedTable::count_uncut_due(int64_t now_ms) const {
   uint64_t count = 0;
   if (const HashTable* rest = uncut_hash()) {
     rest->visit_due(now_ms, UINT32_MAX, [&count](const HashEntry*) { ++count; });
   }
-  for (const auto& [due_ms, page] : due_) {
-    if (due_ms > now_ms) break;
-    const std::string bytes = page->data == nullptr ? pages_->read(*page) : std::string();
-    count += TablePage(*page, bytes.empty() ? page->bytes() : bytes).count_due(now_ms);
+  return count;
+}
+
+uint32_t PagedTable::count_due(Part& page, DueCounts& counts, int64_t now_ms) const {
+  if (const std::optional<uint32_t> known = counts.at(now_ms)) return *known;
+  if (page.data == nullptr && pages_->store() != nullptr && pages_->store()->defers_reads()) {
+    throw PageIsCold{.page = &page, .due_by_ms = now_ms};
+  }
+  const std::string bytes = page.data == nullptr ? pages_->read(page) : std::string();
+  counts = {{page, bytes.empty() ? page.bytes() : bytes}, now_ms};
+  return counts.at(now_ms).value_or(0);
+}
+
+uint64_t PagedTable::count_due(int64_t now_ms) {
+  uint64_t count = count_uncut_due(now_ms);
+  for (auto& [due, counts] : due_) {
+    if (due.first > now_ms) break;
+    count += count_due(*due.second, counts, now_ms);
   }
   return count;
 }
 
-bool PagedTable::has_live_field(int64_t now_ms) const {
-  uint64_t in_doubt = 0;
-  if (const HashTable* rest = uncut_hash()) {
-    rest->visit_due(now_ms, UINT32_MAX, [&in_doubt](const HashEntry*) { ++in_doubt; });
+// One page usually tells. If the first has no live field, probably none has.
+bool PagedTable::has_live_field(int64_t now_ms) {
+  if (due_.size() < listed_.size() || (!due_.empty() && due_.rbegin()->first.first > now_ms))
+    return true;
+  uint64_t in_pages = 0;
+  // The page whose first field expires last is the likeliest to have a live one.
+  for (auto& [due, counts] : due_ | std::views::reverse) {
+    Part& page = *due.second;
+    try {
+      if (count_due(page, counts, now_ms) < page.count) return true;
+    } catch (PageIsCold& cold) {
+      if (in_pages == 0) cold.needed = {&page};
+      throw;
+    }
+    in_pages += page.count;
   }
-  auto pages = due_ | std::views::take_while([now_ms](auto due) { return due.first <= now_ms; }) |
-               std::views::values;
-  for (const Part* page : pages) in_doubt += page->count;
-  PageWalk walk;
-  return in_doubt < size_ ||
-         std::ranges::any_of(
-             pages,
-             [&](Part* page) {
-               return TablePage(*page, {walk.enter(*page), page->size}).count_due(now_ms) <
-                      page->count;
-             });
+  return in_pages + count_uncut_due(now_ms) < size_;
 }
 
 }  // namespace holdfast

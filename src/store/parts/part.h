@@ -121,6 +121,9 @@ struct PageIsCold {
   const Part* page;
   std::vector<Part*> needed = {};    // all pages that are, if the thrower knows them
   std::vector<PageDraw> draws = {};  // or these from the page's table, whose pages are too many
+  // If this is set, it is enough to count the fields that are due by then: those of the needed
+  // pages, or else of the whole table.
+  int64_t due_by_ms = 0;
 };
 
 // From slabs::allocate().

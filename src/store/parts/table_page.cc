@@ -82,15 +82,6 @@ int64_t TablePage::due_ms(uint32_t first, uint32_t end) const {
   return due;
 }
 
-uint32_t TablePage::count_due(int64_t now_ms) const {
-  uint32_t due = 0;
-  for (uint32_t index = 0; index < count(); ++index) {
-    const int64_t at_ms = entry(index).expire_at_ms();
-    if (at_ms != 0 && at_ms <= now_ms) ++due;
-  }
-  return due;
-}
-
 Part* TablePage::make_part(uint32_t first, uint32_t end) const {
   HF_ASSERT(first < end && bytes_of(first, end) <= UINT32_MAX);
   auto* part = new Part();

@@ -50,7 +50,6 @@ class TablePage {
   // The index of the first entry at that position or behind it.
   uint32_t lower_bound(uint32_t position) const;
   std::optional<uint32_t> find(uint32_t position, std::string_view name) const;
-  uint32_t count_due(int64_t now_ms) const;
   std::string bytes() const { return std::string(slots_).append(entries_); }
   // What the entry takes in a page.
   static size_t bytes_of(const PageEntry& entry);

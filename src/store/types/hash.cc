@@ -403,7 +403,7 @@ void visit_due_fields(const Collection& hash, int64_t now_ms, uint32_t limit, co
 }  // namespace
 
 uint64_t hash_count_due(const Collection& hash, int64_t now_ms) {
-  if (const PagedTable* paged = paged_table(hash)) return paged->count_due(now_ms);
+  if (PagedTable* paged = paged_table(hash)) return paged->count_due(now_ms);
   uint64_t count = 0;
   visit_due_fields(hash, now_ms, UINT32_MAX, [&count](std::string_view) { ++count; });
   return count;

@@ -102,5 +102,26 @@ def test_a_start_knows_when_the_fields_of_hashes_that_it_leaves_on_disk_are_due(
             check_fields_are_gone(c)
 
 
+def test_due_fields_on_cold_pages_are_counted_while_others_go_on():
+    def expire(first):
+        for start in range(first, 30_000, 1500):
+            c("HPEXPIRE", "h", 1000, "FIELDS", 500, *range(start, start + 1500, 3))
+        at_ms = in_ms(1)
+        wait_for("a checkpoint of its own", lambda: not isinstance(c.pipeline([("SAVE",)])[0], Exception))
+        c("DEBUG", "COOL")
+        wait_until(at_ms)
+
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        send(c, (("HSET", "h", i, NOISE[:800]) for i in range(30_000)))
+        expire(0)
+        check_equal(c("HLEN", "h"), 20_000)
+        expire(1)
+        check_equal(c.pipeline([("MULTI",), ("HLEN", "h"), ("EXEC",)])[2], [10_000])
+        check_equal([int(field) % 3 for field in c("HRANDFIELD", "h", 5)], [2] * 5)
+        expire(2)
+        check_equal([c("EXISTS", "h"), c("DBSIZE"), reads_on_the_spot(c)], [0, 0, 0])
+
+
 if __name__ == "__main__":
     main(globals())

@@ -188,12 +188,13 @@ void draw_live_fields(CommandContext& c, const Lookup& hash, const Draws& draws,
                       const auto& visit) {
   LiveFields live(c, hash.object);
   IntScratch field_scratch, value_scratch;
-  if (draws.count * 3 < draws.size && hash.size() <= draws.size * 2) {
-    // At least every third draw is of use, so the hash need not be gone through.
-    if (PagedTable* paged = paged_table(hash.collection())) {
-      const uint64_t of_all = draws.count * hash.size() / draws.size;
-      paged->expect_draws(of_all + of_all / 4, c.random());
-    }
+  PagedTable* paged = paged_table(hash.collection());
+  // Most draws may hit hidden fields, so there are some to spare.
+  const uint64_t tries = (draws.count + draws.count / 4 + 4) * hash.size() / draws.size;
+  const bool are_few =
+      hash.size() <= draws.size * 2 || (paged != nullptr && tries <= paged->pages().count());
+  if (draws.count * 3 < draws.size && are_few) {
+    if (paged != nullptr) paged->expect_draws(tries, c.random());
     DistinctNames seen = no_names(c);
     for (uint64_t left = draws.count; left > 0;) {
       const HashField one =
@@ -204,6 +205,7 @@ void draw_live_fields(CommandContext& c, const Lookup& hash, const Draws& draws,
     }
     return;
   }
+  if (paged != nullptr && c.keyspace().parts().has_room(paged->pages().bytes())) paged->load_all();
   std::vector<std::string> names;
   for (HashCursor at(hash.collection()); at.next();) {
     if (live.shows(at.expire_at_ms())) names.emplace_back(at.field());
