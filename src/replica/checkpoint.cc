@@ -285,7 +285,29 @@ void Checkpoint::next_linked() {
 
 // Parts need not wait for commits: without their head they are nobody's (V3).
 void Checkpoint::step_parts() {
-  if (!parts_.write_some()) write_when_committed();
+  if (parts_.write_some()) return;
+  parts_.gives_up_values() ? take_slice_again() : write_when_committed();
+}
+
+// Only the old head and the log have such a value, so the checkpoint must not end before the page
+// has been read, or the value is gone.
+void Checkpoint::take_slice_again() {
+  constexpr int64_t kPauseMs = 1000;
+  constexpr char kReason[] =
+      "a changed page of a hash or set cannot be read; if the disk does not recover, delete the "
+      "key that the log names";
+  if (stopped_) return abandon();
+  log_error("a checkpoint cannot end", {{"reason", kReason}});
+  for (size_t i = 0; slice_is_linked_ && i < slice_.size(); ++i) {
+    std::vector<RecordRef>& refs = linked_[slice_[i].db][std::string(key_of(slice_[i]).bytes)];
+    if (slice_[i].ref != 0) refs.push_back(slice_[i].ref);
+  }
+  const auto again = [this] {
+    if (stopped_) return abandon();
+    slice_is_linked_ ? next_slice() : next_large(Large(in_work_), Take::kAnew);
+  };
+  reactor_.run_after(kPauseMs, lifetime_.guard(again));
+  for (const Done& done : std::exchange(waiters_, {})) done(Status::corrupt(kReason));
 }
 
 void Checkpoint::step_large() {
@@ -579,7 +601,7 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
     const Image& image = slice_[i];
     if (image.ref != 0) keyspace_.parts().drop_head(image.ref);  // V2
     if (image.erase) continue;
-    const bool is_complete = !image.in_parts || parts_.end(refs[i]);
+    if (image.in_parts) parts_.end(refs[i]);
     const KeyRef key = key_of(image);
     Object* object = keyspace_.find(image.db, key);
     const bool same = object != nullptr && !object->dirty() && !object->has_ref() &&
@@ -587,7 +609,6 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
                       (!all_committed_ || image.mod_seq <= committed_.last.seq);
     if (same) {
       object->set_ref(refs[i]);
-      if (!is_complete) rewrite(image.db, key, refs[i]);  // The device may answer next time.
     } else {
       keyspace_.replace_record(image.db, key, refs[i], committed_.last.seq);
     }

@@ -161,6 +161,7 @@ class Checkpoint : private RecordOwner {
   void gather_key(DbId db, std::string_view key, RecordRef ref, Take take);
   void step_large();
   void step_parts();
+  void take_slice_again();
   void clean_some();
   bool has_cleaned_its_share() const;
   void look(std::span<const RecordKey> records, std::span<Wish> wishes) override;

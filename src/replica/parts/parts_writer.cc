@@ -174,15 +174,21 @@ bool PartsWriter::write_some() {
   return true;
 }
 
-bool PartsWriter::end(RecordRef ref) {
-  HF_ASSERT(written_ > 0);
-  const auto& [frozen, groups_bytes, head, is_complete] = values_.front();
-  const bool was_complete = is_complete;
+bool PartsWriter::gives_up_values() {
+  HF_ASSERT(written_ == values_.size());
+  if (!std::exchange(lacks_page_, false)) return false;
+  values_.clear();
+  written_ = 0;
+  return true;
+}
+
+void PartsWriter::end(RecordRef ref) {
+  HF_ASSERT(written_ > 0 && !lacks_page_);  // V2
+  const auto& [frozen, groups_bytes, head] = values_.front();
   keyspace_.parts().set_head(
       ref, {frozen.hold, frozen.head.size, frozen.head.mod_seq, frozen.log, groups_bytes});
   values_.pop_front();
   --written_;
-  return was_complete;
 }
 
 void PartsWriter::add(Part& part) {
@@ -191,8 +197,6 @@ void PartsWriter::add(Part& part) {
   add(part, part.bytes());
 }
 
-// A page whose base is damaged is as lost as that, but must not hold up the checkpoint. So the head
-// names it without a record, which a start takes for damage (V3), and it stays patched.
 void PartsWriter::add_when_fetched(Part& page) {
   HF_ASSERT(base_of(page) != nullptr);  // V4
   page.number = keyspace_.parts().new_number();
@@ -205,7 +209,7 @@ void PartsWriter::add_when_fetched(Part& page) {
         add(page, page.owner->read(page));
       }
     } catch (const ValueUnreadable&) {
-      values_[written_].is_complete = false;  // The read has reported the damage.
+      lacks_page_ = true;  // The read has reported the damage.
     }
     fetching_bytes_ -= page.size;
     if (fetching_bytes_ == 0) write_slice();
@@ -274,6 +278,7 @@ void PartsWriter::reset() {
   lifetime_.renew();
   queued_of_base_ = fetching_bytes_ = taken_ = written_ = 0;
   values_.clear();
+  lacks_page_ = false;
   hold_ = nullptr;
   next_ = nullptr;
   numbers_ = {};

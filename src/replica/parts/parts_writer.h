@@ -46,9 +46,11 @@ class PartsWriter {
   bool write_some();
   // The image of the n-th value's head. REQUIRES: all parts are written.
   std::string_view head(size_t n) const { return values_[n].head; }
-  // The first value is done, and its head has that record. False: the head names a page that could
-  // not be written, because its base is damaged.
-  bool end(RecordRef ref);
+  // The first value is done, and its head has that record.
+  void end(RecordRef ref);
+  // Forgets all values if a page of one could not be written, because its base cannot be read. No
+  // head of them may be written then (V2). REQUIRES: write_some() has said false.
+  bool gives_up_values();
 
   // The part is to be written elsewhere. `image`: of its record; empty if that is damaged. False:
   // its bytes are nowhere else.
@@ -69,7 +71,6 @@ class PartsWriter {
     FrozenValue frozen;
     uint64_t groups_bytes;
     std::string head = {};
-    bool is_complete = true;
   };
   struct Queued {
     Hold hold;  // keeps the part from being freed
@@ -96,6 +97,7 @@ class PartsWriter {
   const Hold* hold_ = nullptr;  // of the next one; null: that is not begun
   Part* next_ = nullptr;
   PartNumbers numbers_;  // of the parts before it
+  bool lacks_page_ = false;
 
   std::deque<Queued> queue_;
   size_t taken_ = 0;  // so many of them are in the slice

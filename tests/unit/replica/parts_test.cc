@@ -739,30 +739,45 @@ TEST_CASE("parts: patched pages go with their key or database, also during a che
   }
 }
 
-TEST_CASE("parts: a base that cannot be read stops no checkpoint, and the next one tries again") {
-  SimDisk disk(1);
-  PatchedStore store(disk, ObjectType::kHash);
-  store.edit(store.adding(), 50);
-  const Part* base = nullptr;
-  {
-    const Hold hold(store.table().pages());
-    for (const Part* page = hold.first(); base == nullptr; page = hold.next(*page)) {
-      base = base_of(*page);
+TEST_CASE("parts: no head names a page whose base cannot be read") {
+  enum class Way : uint8_t { kCrash, kRecover, kErase };
+  for (const bool renames : {false, true}) {
+    for (const Way way : {Way::kCrash, Way::kRecover, Way::kErase}) {
+      CAPTURE(renames);
+      CAPTURE(way);
+      SimDisk disk(1);
+      PatchedStore store(disk, ObjectType::kHash);
+      store.edit(store.adding(), 50);
+      if (renames) store.replica.rename(std::exchange(store.key, "renamed"), "renamed");
+      store.turn();
+      const Part* base = nullptr;
+      {
+        const Hold hold(store.table().pages());
+        for (const Part* page = hold.first(); base == nullptr; page = hold.next(*page)) {
+          base = base_of(*page);
+        }
+      }
+      disk.fail_reads("store/data", disk::offset_of(base->ref), 1);
+      Checkpoint& checkpoint = store.replica.shard.checkpoint();
+      Status told;
+      checkpoint.start([&told](const Status& status) { told = status; });
+      store.reactor.run_for(2500);
+      CHECK(!told.ok());
+      CHECK_THROWS_AS(store.text_in(store.replica.keyspace), ValueUnreadable);
+      way == Way::kErase ? store.erase(store.key) : disk.restore_reads("store/data");
+      if (way != Way::kCrash) {
+        store.turn();
+        REQUIRE(store.reactor.run_until([&checkpoint] { return !checkpoint.running(); }, 5000));
+        disk.restore_reads("store/data");
+      }
+      const std::unique_ptr<SimDisk> crashed = disk.fork(1);
+      crashed->crash();
+      Store started(*crashed);
+      CHECK(started.replica.keyspace.size(0) == (way == Way::kErase ? 0 : 1));
+      if (way != Way::kErase) CHECK((store.text_in(started.replica.keyspace) == store.wanted()));
+      if (way == Way::kRecover) store.check_settled();
     }
   }
-  disk.fail_reads("store/data", disk::offset_of(base->ref), 1);
-  for (int i = 0; i < 2; ++i) {
-    store.checkpoint();
-    store.replica.keyspace.garbage().collect(1000);
-    CHECK(store.patched() > 0);
-  }
-  CHECK(store.reads().unreadable > 0);
-  CHECK_THROWS_AS(store.text_in(store.replica.keyspace), ValueUnreadable);
-  disk.restore_reads("store/data");
-  store.checkpoint();
-  store.engine.close();
-  Store started(disk);
-  CHECK((store.text_in(started.replica.keyspace) == store.wanted()));
 }
 
 TEST_CASE("parts: an export gets a large string in steps, whether it compresses or not" *
