@@ -80,8 +80,8 @@ class FieldCycle {
       return false;
     }
     const size_t before = values_.due_hashes.size();
-    keyspace_.visit_due_hashes(db, slot_of(first.key()), now_ms_, ColdValues::kMaxAhead,
-                               [this, db](const Object* hash) { fetch_whole(db, *hash); });
+    keyspace_.cold().visit_due_hashes(db, slot_of(first.key()), now_ms_, ColdValues::kMaxAhead,
+                                      [this, db](const Object* hash) { ask_for(db, *hash); });
     return values_.due_hashes.size() > before;
   }
 
@@ -90,15 +90,19 @@ class FieldCycle {
   bool should_hurry() const { return has_work_ && (deleted_ > 0 || is_reading_ || !has_room_); }
 
  private:
-  void fetch_whole(DbId db, const Object& hash) {
+  // Those in memory are listed too, because the first hash of their slot may never come.
+  void ask_for(DbId db, const Object& hash) {
     constexpr uint64_t kMaxBytes = 1 << 20;
-    if (!hash.cold() || values_.is_fetching(hash) || fetching_bytes_ >= kMaxBytes ||
-        values_.due_hashes.size() >= ColdValues::kMaxAhead) {
-      return;
+    if (values_.due_hashes.size() >= ColdValues::kMaxAhead) return;
+    if (hash.cold()) {
+      const uint64_t bytes = hash.cold_size().bytes;
+      if (values_.is_fetching(hash) || fetching_bytes_ >= kMaxBytes ||
+          !keyspace_.parts().has_room(bytes))
+        return;
+      fetching_bytes_ += bytes;
+      values_.fetch(db, keyspace_.key(hash.key()), hash, {});
     }
-    fetching_bytes_ += hash.cold_size().bytes;
     values_.due_hashes.emplace_back(db, hash.key());
-    values_.fetch(db, keyspace_.key(hash.key()), hash, {});
   }
 
   Shard& shard_;

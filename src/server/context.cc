@@ -85,14 +85,18 @@ void CommandContext::need_pages() {
 
 // Only the value of a hash with due fields tells how many are left, and so whether its key is
 // there.
+// One that is too large or damaged counts as there, so that it can be deleted.
 Object* CommandContext::read_if_needed(DbId db, const KeyRef& key, Object* cold, bool with_value) {
-  const bool knows_enough = !with_value || (command.reads_length && cold->cold_size().length > 0);
-  if (knows_enough && !has_passed(next_field_expiry_ms(*cold))) return cold;
+  const auto [bytes, length] = cold->cold_size();
+  const bool is_due = has_passed(next_field_expiry_ms(*cold));
+  const bool is_needed = with_value ? is_due || !command.reads_length || length == 0
+                                    : is_due && keyspace_->parts().has_room(bytes);
+  if (!is_needed) return cold;
   try {
     return keyspace_->find_value(db, key);
   } catch (const ValueUnreadable&) {
     if (with_value) throw;
-    return cold;  // A damaged value can still be deleted.
+    return cold;
   }
 }
 

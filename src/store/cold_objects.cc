@@ -136,6 +136,11 @@ Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t s
   return object;
 }
 
+void ColdObjects::visit_due_hashes(DbId db, SlotId slot, int64_t now_ms, uint32_t limit,
+                                   const std::function<void(const Object*)>& visit) const {
+  if (const auto& hashes = keyspace_.slot(db, slot).hashes) hashes->visit_due(now_ms, limit, visit);
+}
+
 uint64_t ColdObjects::cool_some(const std::function<bool(DbId, Object&)>& may_go) {
   candidates_.clear();
   const DbId db = hand_db_;

@@ -46,6 +46,10 @@ class ColdObjects {
   // Puts the object of a record into the keyspace without its value; see Object::create_cold().
   Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms,
               int64_t field_due_ms = INT64_MAX);
+  // Visits up to `limit` of a slot's hashes that have due fields, so that they can be read
+  // together.
+  void visit_due_hashes(DbId db, SlotId slot, int64_t now_ms, uint32_t limit,
+                        const std::function<void(const Object*)>& visit) const;
   // Looks at the next objects, some tens, and forgets the values of those that were not used since
   // the last look, if `may_go` allows it. Gives the bytes freed, of which large collections are
   // left to the Garbage.

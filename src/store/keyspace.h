@@ -117,10 +117,6 @@ class Keyspace {
   Object* next_due(DbId db, int64_t now_ms, const Skips& skips = {});
   // A hash with fields whose expiry is at or before now, or null. It may be cold.
   Object* next_hash_due(DbId db, int64_t now_ms, const Skips& skips = {});
-  // Visits up to `limit` such hashes of one slot.
-  void visit_due_hashes(DbId db, SlotId slot, int64_t now_ms, uint32_t limit,
-                        const std::function<void(const Object*)>& visit) const;
-  bool has_expiring_fields() const;  // in any database
 
   // Of all objects.
   UseClock& use_clock() { return use_clock_; }
@@ -271,6 +267,8 @@ void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
                 const std::function<void(const Object&)>& visit);
 // Whether any database but 0 has keys.
 bool has_other_databases(const Keyspace& keyspace);
+// Whether any hash has a field that expires.
+bool has_expiring_fields(Keyspace& keyspace);
 
 // Puts the key into `list`, if `ref` is its record, to have it written elsewhere. `value` is the
 // record's, if it can be read; without it a value that is on the device only stays.

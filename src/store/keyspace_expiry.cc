@@ -153,15 +153,13 @@ Object* Keyspace::next_hash_due(DbId db, int64_t now_ms, const Skips& skips) {
   return slot ? database.slots[*slot].hashes->first() : nullptr;
 }
 
-void Keyspace::visit_due_hashes(DbId db, SlotId s, int64_t now_ms, uint32_t limit,
-                                const std::function<void(const Object*)>& visit) const {
-  const KeySlot* slots = databases_[db].slots.get();
-  if (slots != nullptr && slots[s].hashes != nullptr)
-    slots[s].hashes->visit_due(now_ms, limit, visit);
-}
-
-bool Keyspace::has_expiring_fields() const {
-  return std::ranges::any_of(databases_, [](const Database& one) { return one.fields.slots > 0; });
+bool has_expiring_fields(Keyspace& keyspace) {
+  const Keyspace::Skips none;
+  for (DbId db = 0; db < kDbCount; ++db) {
+    if (keyspace.size(db) > 0 && keyspace.next_hash_due(db, kNoFieldExpires - 1, none) != nullptr)
+      return true;
+  }
+  return false;
 }
 
 }  // namespace holdfast

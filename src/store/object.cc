@@ -6,7 +6,7 @@
 
 #include "base/slabs.h"
 #include "store/collection.h"
-#include "store/types/live_hash.h"
+#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -413,8 +413,9 @@ Object* Object::without_value(const Object& old) {
       old.is_collection()
           ? counted_size(old.memory(), collection_type(old.type()).size(old.collection()))
           : old.string_size();
-  Object* object =
-      create_cold(old.key(), old.type(), known, old.expire_at_ms(), next_field_expiry_ms(old));
+  const int64_t field_due_ms =
+      old.type() == ObjectType::kHash ? hash_next_expiry_ms(old.collection()) : kNoFieldExpires;
+  Object* object = create_cold(old.key(), old.type(), known, old.expire_at_ms(), field_due_ms);
   object->inherit_rest(old);
   return object;
 }

@@ -52,7 +52,7 @@ bool may_meet_cold_data(const Shards& shards, uint32_t flags, const Transaction*
   return shards.any([&](Shard& shard) {
     // Any command on a hash may have to count its due fields.
     if (shard.keyspace().parts().cold_count() > 0 &&
-        (has_script || (flags & kUsesPages) != 0 || shard.keyspace().has_expiring_fields())) {
+        (has_script || (flags & kUsesPages) != 0 || has_expiring_fields(shard.keyspace()))) {
       return true;
     }
     return shard.keyspace().cold().count() > 0 &&

@@ -15,7 +15,16 @@ namespace {
 bool has_cold_pages(Shard& shard) { return shard.keyspace().parts().cold_count() > 0; }
 
 bool may_have_cold_fields(Shard& shard) {
-  return shard.keyspace().cold().count() > 0 && shard.keyspace().has_expiring_fields();
+  return shard.keyspace().cold().count() > 0 && has_expiring_fields(shard.keyspace());
+}
+
+// CommandContext::read_if_needed() has the reasons.
+bool needs_value_of(const Command& command, Shard& shard, const Object& object) {
+  if (!object.cold()) return command.reads_values;
+  const auto [bytes, length] = object.cold_size();
+  const bool is_due = shard.cold_values().hides_due_fields(object);
+  return command.reads_values ? is_due || !command.reads_length || length == 0
+                              : is_due && shard.keyspace().parts().has_room(bytes);
 }
 
 uint64_t elements_of(const Needs::Found& found) {
@@ -59,10 +68,7 @@ void Needs::add(const Command& command, std::span<const std::string_view> words,
     Found found = find(key.index);
     if (found.object == nullptr) continue;
     found.is_guess = command.has(kNoMandatoryKeys);
-    const bool knows_enough =
-        !command.reads_values ||
-        (command.reads_length && found.object->cold() && found.object->cold_size().length > 0);
-    if (!knows_enough || found.shard->cold_values().hides_due_fields(*found.object)) {
+    if (needs_value_of(command, *found.shard, *found.object)) {
       add_value(std::move(found), command.walks_pages ? Pages::kIfFew : Pages::kNone);
     }
   }

@@ -34,7 +34,8 @@ def reads_on_the_spot(client):
 def test_sessions_with_an_expiring_field_leave_memory():
     count = 100_000
     with Server(LIMIT) as server, server.client(timeout=60) as c:
-        send(c, (("HSETEX", i, "EX", 1000, "FIELDS", 1, "token", NOISE[:200]) for i in range(count)))
+        send(c, (("HSETEX", i, "EX", 1000, "FIELDS", 1, "token", NOISE[:200])
+                 for i in range(count)))
         check_equal(c("SET", "other", NOISE), "OK")
         send(c, (("HPEXPIRE", i, 1000, "FIELDS", 1, "token") for i in range(0, count, 10)))
         wait_for("the fields to expire", lambda: c("DBSIZE") == 90_001, 60)
@@ -96,7 +97,8 @@ def test_a_start_knows_when_the_fields_of_hashes_that_it_leaves_on_disk_are_due(
             fill(c, at_ms)
             c("SAVE")
         server.kill()
-        server.start(LIMIT)
+        server.sets.append(LIMIT)
+        server.start()
         with server.client() as c:
             wait_for("the fields to expire", lambda: c("DBSIZE") == 1501)
             check_fields_are_gone(c)
@@ -107,7 +109,7 @@ def test_due_fields_on_cold_pages_are_counted_while_others_go_on():
         for start in range(first, 30_000, 1500):
             c("HPEXPIRE", "h", 1000, "FIELDS", 500, *range(start, start + 1500, 3))
         at_ms = in_ms(1)
-        wait_for("a checkpoint of its own", lambda: not isinstance(c.pipeline([("SAVE",)])[0], Exception))
+        wait_for("a checkpoint of its own", lambda: c.pipeline([("SAVE",)]) == ["OK"])
         c("DEBUG", "COOL")
         wait_until(at_ms)
 
