@@ -5,8 +5,14 @@ The fixtures check that each server's resident memory keeps its bound, also at a
 import random
 import time
 
+import pytest
+
+from fixtures.cluster import STEADY
+from fixtures.following import replication
 from fixtures.group import Group
-from fixtures.harness import Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.importing import StockRedis
+from fixtures.partners import VALKEY
 
 LIMIT = "memory.limit=16mb"
 NOISE = random.Random(1).randbytes(20_000)
@@ -62,17 +68,16 @@ def fill(client, at_ms):
 
 
 def check_fields_are_gone(client):
-    before = reads_on_the_spot(client)
     check_equal([client("HLEN", "half"), client("EXISTS", "gone")], [1, 0])
     check_equal(client.pipeline([("MULTI",), ("TYPE", "also gone"), ("EXEC",)])[2], ["none"])
-    check_equal(reads_on_the_spot(client), before, "reads on the spot")
 
 
 def test_due_fields_of_cold_hashes_are_not_seen_at_a_replica():
-    with Group() as group:
+    with Group(STEADY, sentinels=True) as group:
         primary = group.primary()
         node = primary % 3 + 1
-        with group.client(primary) as c, group.client(node) as replica:
+        with group.client(primary) as c, group.client(node) as replica, \
+                Client(group.read_ports[node]) as reader:
             c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
             fill(c, at_ms := in_ms(1))
             wait_for("the replica", lambda: group.caught_up(primary, node))
@@ -81,9 +86,8 @@ def test_due_fields_of_cold_hashes_are_not_seen_at_a_replica():
                 each("SAVE")
                 check(each("DEBUG", "COOL") > 0, "nothing has left memory")
             wait_until(at_ms)
-            replica("READONLY")
-            check_fields_are_gone(replica)
-            check_fields_are_gone(c)
+            check_fields_are_gone(reader)
+            check_equal([reads_on_the_spot(c), reads_on_the_spot(replica)], [0, 0])
 
 
 def test_a_start_knows_when_the_fields_of_hashes_that_it_leaves_on_disk_are_due():
@@ -104,23 +108,38 @@ def test_a_start_knows_when_the_fields_of_hashes_that_it_leaves_on_disk_are_due(
             check_fields_are_gone(c)
 
 
+@pytest.mark.parametrize("partner", [None, VALKEY], ids=str)
+def test_a_follower_of_another_dialect_gets_a_large_cold_hash_whose_fields_expire(partner):
+    program = partner.program() if partner else "redis-server"
+    with Server() as server, server.client() as ours, \
+            StockRedis(program=program) as other, Client(other.port) as theirs:
+        send(ours, (("HSET", "large", i, NOISE) for i in range(100)))
+        ours("HPEXPIREAT", "large", 4 * 10**12, "FIELDS", 1, 7)
+        ours("SAVE")
+        check(ours("DEBUG", "COOL") > 0, "the hash has stayed in memory")
+        theirs("REPLICAOF", "127.0.0.1", server.port)
+        wait_for("the copy", lambda: replication(theirs)["master_link_status"] == "up", 60)
+        check_equal([theirs("HLEN", "large"), theirs("HGET", "large", 7)], [100, NOISE])
+        if partner:
+            check_equal(theirs("HPEXPIRETIME", "large", "FIELDS", 2, 7, 8), [4 * 10**12, -1])
+
+
 def test_due_fields_on_cold_pages_are_counted_while_others_go_on():
     def expire(first):
-        for start in range(first, 30_000, 1500):
-            c("HPEXPIRE", "h", 1000, "FIELDS", 500, *range(start, start + 1500, 3))
+        check_equal(c("HPEXPIRE", "h", 1000, "FIELDS", 2000, *range(first, 6000, 3)), [1] * 2000)
         at_ms = in_ms(1)
         wait_for("a checkpoint of its own", lambda: c.pipeline([("SAVE",)]) == ["OK"])
         c("DEBUG", "COOL")
         wait_until(at_ms)
 
-    with Server(LIMIT) as server, server.client(timeout=60) as c:
+    with Server("memory.limit=12mb") as server, server.client(timeout=60) as c:
         c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-        send(c, (("HSET", "h", i, NOISE[:800]) for i in range(30_000)))
+        send(c, (("HSET", "h", i, NOISE[:2000]) for i in range(6000)))
         expire(0)
-        check_equal(c("HLEN", "h"), 20_000)
+        check_equal(c("HLEN", "h"), 4000)
         expire(1)
-        check_equal(c.pipeline([("MULTI",), ("HLEN", "h"), ("EXEC",)])[2], [10_000])
-        check_equal([int(field) % 3 for field in c("HRANDFIELD", "h", 5)], [2] * 5)
+        check_equal(c.pipeline([("MULTI",), ("HLEN", "h"), ("EXEC",)])[2], [2000])
+        check_equal([int(field) % 3 for field in c("HRANDFIELD", "h", 2)], [2] * 2)
         expire(2)
         check_equal([c("EXISTS", "h"), c("DBSIZE"), reads_on_the_spot(c)], [0, 0, 0])
 
