@@ -10,13 +10,13 @@
 #include "replica/shard.h"
 #include "server/executor.h"
 #include "server/request/needs.h"
-#include "store/types/hash.h"
+#include "store/types/live_hash.h"
 
 namespace holdfast {
 namespace {
 
 bool has_live_field(const Collection& hash, int64_t now_ms) {
-  if (const PagedTable* paged = paged_table(hash)) return paged->has_live_field(now_ms);
+  if (PagedTable* paged = paged_table(hash)) return paged->has_live_field(now_ms);
   const HashTable* large = hash_table(hash);
   if (large != nullptr && large->expiring() < large->size()) return true;
   return hash_count_due(hash, now_ms) < hash_size(hash);
@@ -94,6 +94,23 @@ void CommandContext::need_pages() {
   }
 }
 
+// Only the value of a hash with due fields tells how many are left, and so whether its key is
+// there.
+// One that is too large or damaged counts as there, so that it can be deleted.
+Object* CommandContext::read_if_needed(DbId db, const KeyRef& key, Object* cold, bool with_value) {
+  const auto [bytes, length] = cold->cold_size();
+  const bool is_due = has_passed(next_field_expiry_ms(*cold));
+  const bool is_needed = with_value ? is_due || !command.reads_length || length == 0
+                                    : is_due && keyspace_->parts().has_room(bytes);
+  if (!is_needed) return cold;
+  try {
+    return keyspace_->find_value(db, key);
+  } catch (const ValueUnreadable&) {
+    if (with_value) throw;
+    return cold;
+  }
+}
+
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (borrows()) [[unlikely]] {
     origin.looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
@@ -103,9 +120,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     observe(keyspace_->erased_at(db, key));
     return nullptr;
   }
-  if (with_value && object->cold() && !(command.reads_length && object->cold_size().length > 0)) {
-    object = keyspace_->find_value(db, key);
-  }
+  if (object->cold()) object = read_if_needed(db, key, object, with_value);
   if (object->encoding() == Encoding::kPaged && with_value) [[unlikely]]
     need_pages();
   if (origin.quotable.is_on() && with_value) origin.quotable.note(db, key.bytes, *object);

@@ -115,8 +115,7 @@ class Keyspace {
   // alone, here and in next_hash_due(), and so are those that the caller `skips`.
   using Skips = std::function<bool(SlotId)>;
   Object* next_due(DbId db, int64_t now_ms, const Skips& skips = {});
-  // A hash with fields whose expiry is at or before now, or null. Of those that are on the device
-  // only nothing is known.
+  // A hash with fields whose expiry is at or before now, or null. It may be cold.
   Object* next_hash_due(DbId db, int64_t now_ms, const Skips& skips = {});
 
   // Of all objects.
@@ -233,8 +232,8 @@ class Keyspace {
   void refresh_due(Database& db, SlotId slot) const;
   // A hash with a place for when its fields expire.
   static bool may_track_fields(const Object& object) {
-    return object.type() == ObjectType::kHash && !object.cold() &&
-           object.encoding() != Encoding::kListpack;
+    return object.type() == ObjectType::kHash && object.encoding() != Encoding::kListpack &&
+           (!object.cold() || object.cold_fields() != nullptr);
   }
   void track_fields(DbId db, SlotId slot, Object* object);
   void forget_fields(DbId db, SlotId slot, Object* object);
@@ -268,6 +267,8 @@ void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
                 const std::function<void(const Object&)>& visit);
 // Whether any database but 0 has keys.
 bool has_other_databases(const Keyspace& keyspace);
+// Whether any hash has a field that expires.
+bool has_expiring_fields(Keyspace& keyspace);
 
 // Puts the key into `list`, if `ref` is its record, to have it written elsewhere. `value` is the
 // record's, if it can be read; without it a value that is on the device only stays.

@@ -218,6 +218,16 @@ void Preparation::meet(Shard& shard, const PageIsCold& cold) {
   HF_ASSERT(may_start_over());
   if (!cold.draws.empty()) {
     reads_.excerpts().add(*cold.page->owner->table, cold.draws);
+    return ++draws_met_ <= kMaxDrawsMet ? look_again() : start_over();
+  }
+  if (cold.due_by_ms != 0) {
+    // More fields become due meanwhile, so each start looks four times as far ahead as the last.
+    constexpr int64_t kAheadMs = 100;
+    const PagedTable& table = *cold.page->owner->table;
+    const int64_t until_ms = cold.due_by_ms + (kAheadMs << 2 * starts_);
+    reads_.excerpts().count_due(table,
+                                cold.needed.empty() ? table.due_pages(until_ms) : cold.needed,
+                                cold.due_by_ms, until_ms);
     return start_over();
   }
   const size_t neighbours = (size_t{1} << 2 * starts_) - 1;
@@ -231,6 +241,10 @@ void Preparation::meet(Shard& shard, const PageIsCold& cold) {
 // The reads grow by a share too, so that all runs together cost a bounded multiple of the last.
 void Preparation::start_over() {
   if (++starts_ >= kMaxStarts) reads_per_run_ += 1 + reads_per_run_ / 64;
+  look_again();
+}
+
+void Preparation::look_again() {
   reads_left_ = reads_per_run_;
   asked_ = kUnasked;
   wake_after(0);

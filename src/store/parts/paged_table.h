@@ -23,9 +23,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -35,6 +35,7 @@
 #include "base/random.h"
 #include "options/collection_limits.h"
 #include "store/effects/effect_type.h"
+#include "store/parts/due_counts.h"
 #include "store/parts/excerpt.h"
 #include "store/parts/parts.h"
 #include "store/parts/table_page.h"
@@ -101,9 +102,10 @@ class PagedTable {
   void visit_due(int64_t now_ms, uint32_t limit, const Visit& visit) const;
   // The first cold pages with a field that is due, as many as may be read at a time.
   std::vector<Part*> cold_due_pages(int64_t now_ms) const;
-  // These two also look at cold pages. They keep only the first few that they read.
-  uint64_t count_due(int64_t now_ms) const;
-  bool has_live_field(int64_t now_ms) const;
+  std::vector<Part*> due_pages(int64_t now_ms) const;
+  // These two also look at cold pages, of which they keep only the DueCounts.
+  uint64_t count_due(int64_t now_ms);
+  bool has_live_field(int64_t now_ms);
 
   // Goes through all entries, and keeps only a few of the pages that it reads. An entry is valid
   // until the next call.
@@ -144,6 +146,7 @@ class PagedTable {
     bool is_there = false;
   };
 
+  static void make_distinct(std::vector<Part*>* pages);
   const HashTable* uncut_hash() const;
   uint64_t hash_of_name(std::string_view name) const;
   uint32_t position_of(std::string_view name) const;
@@ -154,11 +157,19 @@ class PagedTable {
   Range free_range(uint32_t position) const;
   uint64_t cut(uint32_t position);
   Part* pick_page(Random& random);
+  uint64_t excerpt_bytes_of(uint64_t draws) const;
+  uint64_t drawn_before();
+  bool draws_again(uint64_t count);
   bool draws_in_turns(uint64_t count) const;
+  void draw_on_the_spot(std::span<const PageDraw> draws) const;
+  std::optional<PageEntry> take_draw(Random& random);
   void expect_drawn(uint64_t count, Random& random);
   std::optional<PageEntry> find_drawn(uint64_t hash) const;
   bool has_drawn();
   void forget_drawn() { std::vector<uint64_t>().swap(drawn_); }
+
+  uint64_t count_uncut_due(int64_t now_ms) const;
+  uint32_t count_due(Part& page, DueCounts& counts, int64_t now_ms) const;
 
   size_t edit(EffectType type, std::span<Operand> operands);
   void patch(EffectType type, std::span<const Operand> operands, Part& page);
@@ -175,13 +186,19 @@ class PagedTable {
   std::shared_ptr<Parts> pages_;
   std::vector<Listed> listed_;
   uint64_t size_ = 0;
-  uint32_t max_count_ = 0;                   // No page has more entries.
-  std::set<std::pair<int64_t, Part*>> due_;  // pages with expiring fields, by the first expiry
+  uint32_t max_count_ = 0;  // No page has more entries.
+  // The pages with expiring fields, by the first expiry.
+  std::map<std::pair<int64_t, Part*>, DueCounts> due_;
   // Positions of pages that were drawn, for draws that had to wait until they were read.
   std::vector<uint32_t> picked_;
   // Likewise the hashes of the names of a large draw, which count only while their lease lasts.
   std::vector<uint64_t> drawn_;
   ExcerptLease drawn_lease_ = 0;
+  // The last run of a script or transaction that has drawn (PartStore::attempt).
+  struct Attempt {
+    uint64_t number = 0, draws = 0;
+    bool is_in_memory = false;  // All pages are known to be, and none leaves within a run.
+  } attempt_;
 
   Collection table_;    // what is not cut yet; its data is null once all is
   uint64_t width_ = 0;  // positions that are cut at a time
