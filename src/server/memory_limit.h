@@ -101,7 +101,6 @@ class MemoryLimit {
     return (over_ && can_be_freed()) || work_behind_ || slabs_behind_;
   }
   bool is_over() const { return over_; }
-  bool is_far_over() const { return far_over_; }
   bool out_of_memory() const { return full_ && !can_be_freed(); }
   // Memory is over its limit and shrinking: values that are to be read from the device wait.
   bool makes_room() const { return over_ && frees_; }
