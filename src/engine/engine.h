@@ -157,6 +157,33 @@ struct EngineFact {
   std::variant<uint64_t, std::string> value;
 };
 
+// What operators ask of an engine, whatever the shard. These are the answers of one that has
+// nothing to show.
+class EngineMonitor {
+ public:
+  virtual ~EngineMonitor() = default;
+  virtual std::vector<Problem> problems() const { return {}; }
+  // Empty: this engine has no such part. May take milliseconds.
+  virtual std::vector<EngineFact> describe(EnginePart) const { return {}; }
+  // Reads all that is on the device and nothing else would read, at that pace, beside everything
+  // else, and reports what is damaged; describe(kScrub) tells how far it is. kUnavailable: one is
+  // running.
+  virtual Status start_scrub(uint64_t /*bytes_per_second*/) {
+    return Status::not_found("this engine has no scrub");
+  }
+  virtual void stop_scrub() {}
+};
+
+// How the device of a store is doing. It is cheap to ask for.
+struct DeviceState {
+  // When it last completed a write of any shard, by Clock::boot_ns(); 0 if that is not known. A
+  // write that waits behind others has not stalled.
+  int64_t last_write_ns = 0;
+  bool out_of_space = false;     // Nothing should be added, while deleting goes on.
+  bool waits_for_space = false;  // Even the reserve is used up, so checkpoints wait.
+  bool removed = false;          // The files are gone: what is written outlives no restart.
+};
+
 // Keeps the refs of records, some of which an engine moves.
 class RecordOwner {
  public:
@@ -205,6 +232,10 @@ enum class Salvage : uint8_t {
   kEmpty,   // everything but its identity and its hard states
 };
 
+inline Status no_salvage() {
+  return Status::invalid("this engine does not start without what is damaged");
+}
+
 class Engine {
  public:
   using Done = std::function<void(Status)>;
@@ -216,9 +247,6 @@ class Engine {
   virtual ~Engine() = default;
 
   virtual EngineInfo info() const = 0;
-  // When the device last completed a write of any shard, by Clock::boot_ns(); 0 if that is not
-  // known. A write that waits behind others has not stalled.
-  virtual int64_t last_write_ns() const { return 0; }
 
   // Opens or creates the store; called once, before anything else.
   virtual Result<std::vector<RecoveredShard>> open() = 0;
@@ -229,9 +257,9 @@ class Engine {
   // which gets from the others what is given up. What is given up never comes back, and the shard's
   // hard state says `distrusted`, durably before anything else. kInvalid: this engine cannot, or no
   // hard state was ever saved, so that there are no others.
-  virtual Result<std::vector<RecoveredShard>> salvage(ShardId shard, Salvage how);
+  virtual Result<std::vector<RecoveredShard>> salvage(ShardId, Salvage) { return no_salvage(); }
   // At start: entries above `last_kept` cannot be read. As Salvage::kCutLog; waits.
-  virtual Status cut_log(ShardId shard, Seq last_kept);
+  virtual Status cut_log(ShardId, Seq /*last_kept*/) { return no_salvage(); }
   // Blocks until the store has that format on stable media. A failure is a failed write (E3).
   // REQUIRES: the format rises, or no shard has used the store.
   virtual Status set_format(StoreFormat) { return {}; }
@@ -248,7 +276,14 @@ class Engine {
   // the entry with which they will probably end, so that what follows can be asked for; 0: not
   // known.
   using LogRead = std::function<void(Result<std::string> entries)>;
-  virtual Seq fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes, const LogRead& done);
+  virtual Seq fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes, const LogRead& done) {
+    std::string entries;
+    const Status status = read_log(shard, from, to, [&](Seq, std::string_view entry) {
+      return entries.append(entry).size() < max_bytes;
+    });
+    done(status.ok() ? Result<std::string>(std::move(entries)) : status);
+    return 0;
+  }
   // The oldest entry that is kept; 0: none is.
   virtual Seq first_logged(ShardId) const { return 0; }
   // Removes every entry above `last_kept`; done when the removal itself is durable.
@@ -275,7 +310,11 @@ class Engine {
   // The same of one large image, given in parts, which are taken over: an engine may write it
   // without holding up the thread. `done` gives one ref, or none.
   virtual void write_large_record(ShardId shard, const RecordKey& key,
-                                  std::vector<std::string> image, RecordsDone done);
+                                  std::vector<std::string> image, RecordsDone done) {
+    std::string whole;
+    for (std::string& part : image) whole.append(std::exchange(part, {}));
+    write_records(shard, {{key, false, whole}}, std::move(done));
+  }
   // Records of values in parts are about to be written. A version that would take them for damage
   // refuses the store from the next checkpoint on. REQUIRES: info().parts.
   virtual void use_parts() { HF_ASSERT(info().parts); }
@@ -298,7 +337,9 @@ class Engine {
   virtual Result<std::string> read_record(ShardId shard, const RecordKey& key) = 0;
   // The same without waiting; `done` runs on the reactor. Records are found by ref.
   using RecordRead = std::function<void(Result<std::string> image)>;
-  virtual void fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done);
+  virtual void fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done) {
+    done(read_record(shard, key));
+  }
   // `arrived` is called when RecordSweep::ready() may have become true. Null: there can be none.
   virtual std::unique_ptr<RecordSweep> begin_sweep(const std::function<void()>& /*arrived*/) {
     return nullptr;
@@ -306,20 +347,20 @@ class Engine {
   // The record is on stable media and named by a finished checkpoint: its owner may forget what it
   // holds. Cheap. Engines that find records by key say no.
   virtual bool on_device(RecordRef) const { return false; }
-  // Every record of a shard, in any order: how a store is loaded at start.
-  virtual Status visit_records(ShardId shard, const RecordVisitor& visit) = 0;
-
-  // The same, but a record that is damaged does not end it if its key is proven: `damaged` is told.
+  // Every record of a shard, in any order: how a store is loaded at start. If `damaged` is given,
+  // an engine may tell it of a damaged record whose key is proven, and go on.
   using DamageVisitor = std::function<void(const RecordKey& key, const Status& reason)>;
-  virtual Status visit_records_of(ShardId shard, const RecordVisitor& visit, const DamageVisitor&) {
-    return visit_records(shard, visit);
-  }
+  virtual Status visit_records(ShardId shard, const RecordVisitor& visit,
+                               const DamageVisitor& damaged = {}) = 0;
 
   // Visits about 1 MiB of the shard's records in the background. `place` is empty at first, and
   // lives until `done`, which may run inside the call. kNotFound: all were visited before.
   // REQUIRES: nothing of the shard was written since its last checkpoint was finished.
   virtual void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
-                             const Done& done);
+                             const Done& done) {
+    const bool first = std::exchange(*place, "end").empty();
+    done(first ? visit_records(shard, visit) : Status::not_found("no more records"));
+  }
   // The shard's last finished checkpoint, or an empty one if there is none.
   virtual Result<CheckpointMeta> last_checkpoint(ShardId shard) = 0;
 
@@ -328,7 +369,9 @@ class Engine {
   // the owner, which lives until `done`, is called when they are read. kNotFound when there is none
   // left to be cleaned in this checkpoint; after another error there may be. One call at a time for
   // each shard, by a checkpoint that has written all else. `done` may run inside the call.
-  virtual void clean(ShardId shard, RecordOwner& owner, const Done& done);
+  virtual void clean(ShardId, RecordOwner&, const Done& done) {
+    done(Status::not_found("this engine cleans by itself"));
+  }
 
   // Bytes of log kept now, all shards: cheap, asked every turn. stats() may take microseconds.
   virtual uint64_t log_bytes() const = 0;
@@ -341,73 +384,21 @@ class Engine {
   // Bytes of log that fit before only one part in `reserve` of its room is left, what is under way
   // counted in. wants_pause() is at a quarter.
   virtual uint64_t log_room(uint64_t /*reserve*/ = 4) const { return UINT64_MAX; }
-  // The device is full: nothing should be added, while deleting goes on.
-  virtual bool out_of_space() const { return false; }
-  // Even the reserve is used up, so checkpoints wait until there is room.
-  virtual bool waits_for_space() const { return false; }
-  // Its files were removed while it runs: what is written outlives no restart. Cheap.
-  virtual bool removed() const { return false; }
-  virtual std::vector<Problem> problems() const { return {}; }
-  virtual EngineStats stats() const = 0;
-  // Empty: this engine has no such part. May take milliseconds.
-  virtual std::vector<EngineFact> describe(EnginePart) const { return {}; }
-
-  // Reads all that is on the device and nothing else would read, at that pace, beside everything
-  // else, and reports what is damaged; describe(kScrub) tells how far it is. kNotFound: this engine
-  // has no scrub. kUnavailable: one is running.
-  virtual Status start_scrub(uint64_t bytes_per_second);
-  virtual void stop_scrub() {}
-  // One has found damaged records, of which clean() has not told yet. Cheap.
+  // A scrub has found damaged records, of which clean() has not told yet. Cheap.
   virtual bool found_damage() const { return false; }
+  virtual DeviceState device() const { return {}; }
+  bool out_of_space() const { return device().out_of_space; }
+  virtual EngineStats stats() const = 0;
+  // It lives until the engine is opened or closed.
+  virtual EngineMonitor& monitor() const {
+    static EngineMonitor none;
+    return none;
+  }
 
   // Nothing is kept of the shard any more: records, log, hard state. `done` when that is durable; a
   // crash before may leave the last checkpoint, which is whole. REQUIRES: nothing of the shard is
   // under way, nor asked for before `done`.
   virtual void forget(ShardId shard, Done done) = 0;
 };
-
-inline Result<std::vector<RecoveredShard>> Engine::salvage(ShardId, Salvage) {
-  return Status::invalid("this engine does not start without what is damaged");
-}
-
-inline Status Engine::cut_log(ShardId, Seq) {
-  return Status::invalid("this engine does not start without what is damaged");
-}
-
-inline Seq Engine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
-                             const LogRead& done) {
-  std::string entries;
-  const Status status = read_log(shard, from, to, [&](Seq, std::string_view entry) {
-    entries.append(entry);
-    return entries.size() < max_bytes;
-  });
-  done(status.ok() ? Result<std::string>(std::move(entries)) : Result<std::string>(status));
-  return 0;
-}
-
-inline void Engine::write_large_record(ShardId shard, const RecordKey& key,
-                                       std::vector<std::string> image, RecordsDone done) {
-  std::string whole;
-  for (std::string& part : image) whole.append(std::exchange(part, {}));
-  write_records(shard, {{key, false, whole}}, std::move(done));
-}
-
-inline void Engine::fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done) {
-  done(read_record(shard, key));
-}
-
-inline void Engine::fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
-                                  const Done& done) {
-  const bool first = std::exchange(*place, "end").empty();
-  done(first ? visit_records(shard, visit) : Status::not_found("no more records"));
-}
-
-inline void Engine::clean(ShardId, RecordOwner&, const Done& done) {
-  done(Status::not_found("this engine cleans by itself"));
-}
-
-inline Status Engine::start_scrub(uint64_t) {
-  return Status::not_found("this engine has no scrub");
-}
 
 }  // namespace holdfast

@@ -134,7 +134,7 @@ Result<std::string> MemEngine::read_record(ShardId shard, const RecordKey& key) 
   return found->second;
 }
 
-Status MemEngine::visit_records(ShardId shard, const RecordVisitor& visit) {
+Status MemEngine::visit_records(ShardId shard, const RecordVisitor& visit, const DamageVisitor&) {
   for (const auto& [place, image] : shards_[shard].records) {
     if (!visit({place.db, place.slot, place.key}, image)) break;
   }

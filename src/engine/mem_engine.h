@@ -39,7 +39,8 @@ class MemEngine : public Engine {
   void erase_database(ShardId shard, DbId db, Done done) override;
   void finish_checkpoint(ShardId shard, const CheckpointMeta& meta, Done done) override;
   Result<std::string> read_record(ShardId shard, const RecordKey& key) override;
-  Status visit_records(ShardId shard, const RecordVisitor& visit) override;
+  Status visit_records(ShardId shard, const RecordVisitor& visit,
+                       const DamageVisitor& = {}) override;
   Result<CheckpointMeta> last_checkpoint(ShardId shard) override {
     return shards_[shard].checkpoint;
   }

@@ -17,7 +17,6 @@ class RenamedEngine final : public Engine {
   RenamedEngine(Engine& engine, ShardId there) : engine_(engine), there_(there) {}
 
   EngineInfo info() const override { return engine_.info(); }
-  int64_t last_write_ns() const override { return engine_.last_write_ns(); }
   Result<std::vector<RecoveredShard>> open() override { return engine_.open(); }
   uint64_t identity() const override { return engine_.identity(); }
   Result<std::vector<RecoveredShard>> salvage(ShardId, Salvage how) override {
@@ -79,12 +78,8 @@ class RenamedEngine final : public Engine {
     return engine_.begin_sweep(arrived);
   }
   bool on_device(RecordRef ref) const override { return engine_.on_device(ref); }
-  Status visit_records(ShardId, const RecordVisitor& visit) override {
-    return engine_.visit_records(there_, visit);
-  }
-  Status visit_records_of(ShardId, const RecordVisitor& visit,
-                          const DamageVisitor& damaged) override {
-    return engine_.visit_records_of(there_, visit, damaged);
+  Status visit_records(ShardId, const RecordVisitor& visit, const DamageVisitor& damaged) override {
+    return engine_.visit_records(there_, visit, damaged);
   }
   void fetch_records(ShardId, std::string* place, const RecordVisitor& visit,
                      const Done& done) override {
@@ -101,18 +96,9 @@ class RenamedEngine final : public Engine {
   uint64_t log_bytes_of(ShardId) const override { return engine_.log_bytes_of(there_); }
   bool wants_checkpoint(ShardId) const override { return engine_.wants_checkpoint(there_); }
   bool wants_pause() const override { return engine_.wants_pause(); }
-  bool out_of_space() const override { return engine_.out_of_space(); }
-  bool waits_for_space() const override { return engine_.waits_for_space(); }
-  bool removed() const override { return engine_.removed(); }
-  std::vector<Problem> problems() const override { return engine_.problems(); }
+  DeviceState device() const override { return engine_.device(); }
   EngineStats stats() const override { return engine_.stats(); }
-  std::vector<EngineFact> describe(EnginePart part) const override {
-    return engine_.describe(part);
-  }
-  Status start_scrub(uint64_t bytes_per_second) override {
-    return engine_.start_scrub(bytes_per_second);
-  }
-  void stop_scrub() override { engine_.stop_scrub(); }
+  EngineMonitor& monitor() const override { return engine_.monitor(); }
   bool found_damage() const override { return engine_.found_damage(); }
 
  private:

@@ -305,7 +305,7 @@ Result<std::string> RocksEngine::read_record(ShardId id, const RecordKey& record
   return std::string(content);
 }
 
-Status RocksEngine::visit_records(ShardId id, const RecordVisitor& visit) {
+Status RocksEngine::visit_records(ShardId id, const RecordVisitor& visit, const DamageVisitor&) {
   std::string place;
   return visit_from(id, &place, visit);
 }

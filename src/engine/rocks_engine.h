@@ -64,7 +64,8 @@ class RocksEngine final : public Engine {
   void erase_database(ShardId shard, DbId db, Done done) override;
   void finish_checkpoint(ShardId shard, const CheckpointMeta& meta, Done done) override;
   Result<std::string> read_record(ShardId shard, const RecordKey& key) override;
-  Status visit_records(ShardId shard, const RecordVisitor& visit) override;
+  Status visit_records(ShardId shard, const RecordVisitor& visit,
+                       const DamageVisitor& = {}) override;
   void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
                      const Done& done) override;
   Result<CheckpointMeta> last_checkpoint(ShardId id) override { return shard(id).checkpoint; }

@@ -142,9 +142,10 @@ void Replica::step(const Event& event) {
 
 void Replica::handle(const Event& event) {
   ReplicaCore::Actions actions;
-  core_->device_wrote(engine_.last_write_ns());
+  const DeviceState device = engine_.device();
+  core_->device_wrote(device.last_write_ns);
   if (std::holds_alternative<Tick>(event)) {
-    core_->set_full(engine_.out_of_space() && engine_.info().allows(StoreFormat::kOf04));
+    core_->set_full(device.out_of_space && engine_.info().allows(StoreFormat::kOf04));
   }
   core_->step(event, now_ns(), &actions);
   lease_end_ns_ = core_->lease_end_ns();

@@ -156,7 +156,7 @@ Status Shard::load_records(const RecoveredShard& recovered) {
   const Status visited =
       !others_have_it(members_)
           ? engine_.visit_records(options_.id, add)
-          : engine_.visit_records_of(
+          : engine_.visit_records(
                 options_.id, add, [this](const RecordKey& record, const Status& damage) {
                   log_error("a record is damaged; the group has to send it",
                             {{"reason", damage.message()}});

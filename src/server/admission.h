@@ -81,14 +81,15 @@ class Admission {
   // a command ask here. A caller that must not be stopped leaves out the flags of kNeedsRoom.
   std::string_view refusal(Shard* shard, uint32_t flags) const {
     if ((flags & kDenyOom) != 0 && memory_.out_of_memory()) return errors::kOutOfMemory;
-    if (shard == nullptr) return {};
+    if (shard == nullptr || (flags & (kFillsDevice | kWrite)) == 0) return {};
+    const DeviceState device = shard->engine().device();
     if ((flags & kFillsDevice) != 0) {
-      if (shard->engine().out_of_space()) return errors::kDeviceFull;
+      if (device.out_of_space) return errors::kDeviceFull;
       if (copies_are_full(*shard)) return errors::kCopiesFull;
     }
     if ((flags & kWrite) == 0) return {};
     if (shard->failed()) return errors::kLogFailed;
-    return shard->engine().removed() ? errors::kStoreRemoved : std::string_view();
+    return device.removed ? errors::kStoreRemoved : std::string_view();
   }
   // The client is blocked, with a request that was read at `since_ns`.
   void enter(uint64_t client, int64_t since_ns, BlockReason wait, Shard* shard = nullptr);

@@ -128,7 +128,7 @@ class Bench {
     identity_ = {store_.superblock.uuid, store_.superblock.wal_blocks};
   }
 
-  std::string path() const { return store_.wal_path(); }
+  std::string path() const { return store_path(store_.directory, 0); }
 
   // The device itself: plain writes, one behind the other, round the ring.
   Figures raw(uint64_t size, size_t depth) {

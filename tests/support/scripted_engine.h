@@ -30,11 +30,10 @@ class ScriptedEngine final : public MemEngine {
   void stop_holding();
   void fail_next(Status status) { failure_ = std::move(status); }
   void crash();
-  void set_out_of_space(bool on) { out_of_space_ = on; }
-  bool out_of_space() const override { return out_of_space_; }
+  void set_out_of_space(bool on) { device_.out_of_space = on; }
   // From now on no checkpoint ends.
-  void use_up_reserve() { out_of_space_ = waits_for_space_ = true; }
-  bool waits_for_space() const override { return waits_for_space_; }
+  void use_up_reserve() { device_.out_of_space = device_.waits_for_space = true; }
+  DeviceState device() const override { return device_; }
   // A copy of what would be found after a crash now.
   std::unique_ptr<MemEngine> survivor() const { return std::make_unique<MemEngine>(*this); }
 
@@ -59,7 +58,7 @@ class ScriptedEngine final : public MemEngine {
     if (!refused(d)) MemEngine::erase_database(s, db, std::move(d));
   }
   void finish_checkpoint(ShardId s, const CheckpointMeta& m, Done d) override {
-    if (!waits_for_space_ && !refused(d)) MemEngine::finish_checkpoint(s, m, std::move(d));
+    if (!device_.waits_for_space && !refused(d)) MemEngine::finish_checkpoint(s, m, std::move(d));
   }
 
  private:
@@ -75,7 +74,7 @@ class ScriptedEngine final : public MemEngine {
   bool held_back_ = false;
   Status failure_;
   bool poisoned_ = false;
-  bool out_of_space_ = false, waits_for_space_ = false;
+  DeviceState device_;
   std::deque<Waiting> waiting_;
 };
 

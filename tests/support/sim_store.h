@@ -52,7 +52,7 @@ struct SimStore {
     REQUIRE(reactor.run_until([&done] { return done; }, 60'000));
   }
   std::variant<uint64_t, std::string> fact(EnginePart part, std::string_view name) {
-    for (const EngineFact& one : engine.describe(part)) {
+    for (const EngineFact& one : engine.monitor().describe(part)) {
       if (one.name == name) return one.value;
     }
     return std::string("none");

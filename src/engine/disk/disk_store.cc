@@ -11,28 +11,20 @@ namespace {
 
 // A format that was interrupted between its two renames is finished: the store never was in use.
 // Whether that is so, the new WAL file tells: it has the data file's identity.
-Status finish_format(Disk& disk, const DiskStore& store) {
-  const std::string new_wal = store.wal_path() + ".new";
-  if (!disk.exists(new_wal)) {
-    return Status::corrupt(store.data_path() + " is there, but " + store.wal_path() +
-                           " is not: bring it back. A store is never formatted over another");
-  }
-  Status status = disk.rename(new_wal, store.wal_path());
-  if (status.ok()) status = disk.sync_directory(store.directory);
-  return status;
-}
-
-Status prepare(Disk& disk, const DiskStore& store, uint64_t wal_blocks, uint64_t first_blocks,
+Status prepare(Disk& disk, const std::string& directory, uint64_t wal_blocks, uint64_t first_blocks,
                Random& random) {
-  const bool wal = disk.exists(store.wal_path()), data = disk.exists(store.data_path());
-  if (wal && data) return {};
-  if (data) return finish_format(disk, store);
-  if (wal) {
-    return Status::corrupt(store.wal_path() + " is there, but " + store.data_path() +
+  const std::string wal = store_path(directory, 0), data = store_path(directory, 1);
+  const bool has_wal = disk.exists(wal), has_data = disk.exists(data);
+  if (has_wal && has_data) return {};
+  if (has_data && disk.exists(wal + ".new")) {
+    const Status renamed = disk.rename(wal + ".new", wal);
+    return renamed.ok() ? disk.sync_directory(directory) : renamed;
+  }
+  if (has_wal || has_data) {
+    return Status::corrupt((has_wal ? wal : data) + " is there, but " + (has_wal ? data : wal) +
                            " is not: bring it back. A store is never formatted over another");
   }
-  for (const auto& step :
-       new_store_steps(disk, store.directory, wal_blocks, first_blocks, random)) {
+  for (const auto& step : new_store_steps(disk, directory, wal_blocks, first_blocks, random)) {
     if (Status status = step(); !status.ok()) return status;
   }
   return {};
@@ -62,7 +54,7 @@ Status read_superblocks(DiskStore& store) {
         return {read.status().code(), store.directory + ": " + read.status().message()};
       const std::optional<Superblock>& found = read.value();
       if (!found && written) {
-        store.damaged.push_back((copy == 0 ? store.wal_path() : store.data_path()) + " at " +
+        store.damaged.push_back(store_path(store.directory, copy) + " at " +
                                 std::to_string(superblock_offset(slot)));
       }
       if (!found) continue;
@@ -82,7 +74,7 @@ Status read_superblocks(DiskStore& store) {
   }
   const bool first = slots[0] && (!slots[1] || slots[0]->sequence > slots[1]->sequence);
   store.superblock = *slots[first ? 0 : 1];
-  store.superblock.format = format;  // DiskEngine::set_format() may have reached only some copies.
+  store.superblock.format = format;  // set_format() may have reached only some copies.
   const std::optional<Superblock>& other = slots[first ? 1 : 0];
   if (other && other->sequence + 1 == store.superblock.sequence) store.older = other;
   return {};
@@ -104,39 +96,32 @@ Status read_hard_states(DiskStore& store) {
   return {};
 }
 
-Status read_all(Disk& disk, DiskStore& store, OpenMode mode) {
-  Result<std::unique_ptr<File>> wal = disk.open(store.wal_path(), mode);
-  if (!wal.ok()) return wal.status();
-  store.wal = std::move(wal.value());
-  Result<std::unique_ptr<File>> data = disk.open(store.data_path(), mode);
-  if (!data.ok()) return data.status();
-  store.data = std::move(data.value());
+Result<DiskStore> read_all(Disk& disk, const std::string& directory, OpenMode mode) {
+  DiskStore store;
+  store.directory = directory;
+  for (const int copy : {0, 1}) {
+    Result<std::unique_ptr<File>> file = disk.open(store_path(directory, copy), mode);
+    if (!file.ok()) return file.status();
+    (copy == 0 ? store.wal : store.data) = std::move(file.value());
+  }
   Status status = read_superblocks(store);
   if (status.ok()) status = read_hard_states(store);
-  return status;
+  if (!status.ok()) return status;
+  return store;
 }
 
 }  // namespace
 
 Result<DiskStore> open_disk_store(Disk& disk, const std::string& directory, uint64_t wal_blocks,
                                   Random& random, uint64_t first_blocks) {
-  DiskStore store;
-  store.directory = directory;
   Status status = disk.make_directory(directory);
-  if (status.ok()) status = prepare(disk, store, wal_blocks, first_blocks, random);
-  if (status.ok()) status = read_all(disk, store, {.direct = true, .exclusive = true});
+  if (status.ok()) status = prepare(disk, directory, wal_blocks, first_blocks, random);
   if (!status.ok()) return status;
-  return store;
+  return read_all(disk, directory, {.direct = true, .exclusive = true});
 }
 
 Result<DiskStore> inspect_disk_store(Disk& disk, const std::string& directory) {
-  DiskStore store;
-  store.directory = directory;
-  if (Status status = read_all(disk, store, {.read_only = true, .direct = true, .exclusive = true});
-      !status.ok()) {
-    return status;
-  }
-  return store;
+  return read_all(disk, directory, {.read_only = true, .direct = true, .exclusive = true});
 }
 
 }  // namespace holdfast::disk

@@ -25,10 +25,12 @@ struct DiskStore {
   std::optional<Superblock> older;  // of the other slot, if it is the one before
   HardStates hard_states;
   std::vector<std::string> damaged;  // copies of superblocks that are not whole, though written
-
-  std::string wal_path() const { return directory + "/wal"; }
-  std::string data_path() const { return directory + "/data"; }
 };
+
+// The file that holds that copy of the superblocks.
+inline std::string store_path(const std::string& directory, int copy) {
+  return directory + (copy == 0 ? "/wal" : "/data");
+}
 
 // `wal_blocks`: of a new store, the first `first_blocks` of which get room at once. The files are
 // locked against other processes. kInvalid: not a store, or of another version; kCorrupt: damaged;

@@ -1,8 +1,8 @@
 // See inspect.h.
 #include "engine/disk/inspect.h"
 
-#include "engine/disk/data_store.h"
-#include "engine/disk/disk_store.h"
+#include "engine/disk/data/record_reader.h"
+#include "engine/disk/log/overflow.h"
 #include "engine/disk/wal_scan.h"
 #include "engine/log_group.h"
 
@@ -16,12 +16,9 @@ std::string number(uint64_t value) { return std::to_string(value); }
 
 class Inspector {
  public:
-  Inspector(Reactor& reactor, DiskStore& store, const InspectOptions& options,
+  Inspector(Reactor& reactor, Disk& disk, DiskStore& store, const InspectOptions& options,
             const std::function<void(const std::string&)>& print)
-      : store_(store),
-        options_(options),
-        print_(print),
-        data_(reactor, *store.data, store.superblock.uuid, 0) {}
+      : store_(store), options_(options), print_(print), files_(take_files(reactor, disk, store)) {}
 
   StoreReport run() {
     superblocks();
@@ -68,8 +65,7 @@ class Inspector {
     const std::string name = std::string("superblock ") + (slot == 0 ? "A" : "B") + ", copy " +
                              number(static_cast<uint64_t>(copy));
     AlignedBuffer block(kBlock);
-    File& file = copy == 0 ? *store_.wal : *store_.data;
-    const Status read = file.read_at(superblock_offset(slot), block.span());
+    const Status read = files_.file(copy).read_at(superblock_offset(slot), block.span());
     const auto found = read.ok() ? decode_superblock(block.span(), slot, copy) : read;
     const bool whole = found.ok() && found.value().has_value();
     if (!whole && slot == 1 && store_.superblock.sequence == 1) return;
@@ -91,10 +87,10 @@ class Inspector {
              ", voted for " + number(state.voted_for));
     }
     for (const uint64_t copy : {0, 1}) {
-      const uint64_t slot = newest.sequence % (kHardStateSlots / 2) + copy * (kHardStateSlots / 2);
+      const uint64_t slot = newest.slot(copy);
       AlignedBuffer block(kBlock);
       const uint64_t offset = kHardStateOffset + slot * kBlock;
-      const bool whole = store_.wal->read_at(offset, block.span()).ok() &&
+      const bool whole = files_.wal->read_at(offset, block.span()).ok() &&
                          decode_hard_states(block.span(), store_.superblock.uuid, slot);
       if (whole) {
         live("wal", offset, kBlock);
@@ -115,11 +111,13 @@ class Inspector {
              number(segment.extent.end()) + ", shard " + number(segment.shard) + ", database " +
              number(segment.db) + ", " + number(segment.live) + " of " + number(segment.records) +
              " records live");
-      const Status read = data_.check_segment(
-          segment, {}, [&](uint64_t offset, const Status& status, const Record& record) {
-            one_record(offset, status, record);
-            return true;
-          });
+      const Status read =
+          RecordReader(files_, data_)
+              .check_segment(segment, {},
+                             [&](uint64_t offset, const Status& status, const Record& record) {
+                               one_record(offset, status, record);
+                               return true;
+                             });
       if (!read.ok()) problem(read.message());
     }
   }
@@ -141,7 +139,7 @@ class Inspector {
   void log() {
     const WalIdentity identity{store_.superblock.uuid, store_.superblock.wal_blocks};
     const WalPosition& from = store_.superblock.checkpoint.wal;
-    WalReader reader(*store_.wal, identity);
+    WalReader reader(*files_.wal, identity);
     const Result<WalScan> scan = scan_wal(
         reader,
         {from, store_.superblock.durable_block, store_.hard_states.generation, UINT64_MAX, false},
@@ -173,30 +171,15 @@ class Inspector {
         large || record.type == WalRecordType::kGroup || record.type == WalRecordType::kSpilled;
     if (!group) return;
     ++report_.log_groups;
-    std::string bytes(record.payload);
-    if (large) {
-      const Result<std::string> read = data_.read_logged(record.payload);
-      if (!read.ok()) {
-        problem(name + ": " + read.status().message());
-        return;
-      }
-      large_values(record.payload);
-      bytes = read.value();
-    }
-    if (record.type == WalRecordType::kSpilled) {
-      SpilledGroup where;
-      const Result<std::string> read = decode_spilled(record.payload, &where)
-                                           ? data_.read_spilled(where)
-                                           : Status::corrupt("its place cannot be decoded");
-      if (!read.ok()) {
-        problem(name + ": " + read.status().message());
-        return;
-      }
+    const Result<std::string> bytes = overflow_.read(record);
+    if (!bytes.ok()) return problem(name + ": " + bytes.status().message());
+    if (large) large_values(record.payload);
+    SpilledGroup where;
+    if (record.type == WalRecordType::kSpilled && decode_spilled(record.payload, &where)) {
       live("data", where.extent.offset(), where.bytes);
-      bytes = read.value();
     }
     const Status whole =
-        split_group(record.first, record.last, bytes, [this](Seq, std::string_view entry) {
+        split_group(record.first, record.last, bytes.value(), [this](Seq, std::string_view entry) {
           one_entry(entry);
           return true;
         });
@@ -224,7 +207,10 @@ class Inspector {
   DiskStore& store_;
   const InspectOptions& options_;
   const std::function<void(const std::string&)>& print_;
-  DataStore data_;
+  StoreFiles files_;
+  DataSpace space_{files_, 0};
+  DataStore data_{files_, space_};
+  LogOverflow overflow_{files_, space_, data_};
   ShardMetas metas_;
   StoreReport report_;
 };
@@ -236,7 +222,7 @@ Result<StoreReport> inspect_store(Reactor& reactor, Disk& disk, const std::strin
                                   const std::function<void(const std::string&)>& print) {
   Result<DiskStore> store = inspect_disk_store(disk, directory);
   if (!store.ok()) return store.status();
-  return Inspector(reactor, store.value(), options, print).run();
+  return Inspector(reactor, disk, store.value(), options, print).run();
 }
 
 }  // namespace holdfast

@@ -111,12 +111,15 @@ void encode_superblock(const Superblock& superblock, int copy, std::span<char> b
 Result<std::optional<Superblock>> decode_superblock(std::span<const char> block, int slot,
                                                     int copy);
 
-// All hard states of a device, and the number of its newest opening. Slot: sequence % 8, and eight
-// further its copy.
+// All hard states of a device, and the number of its newest opening.
 struct HardStates {
   uint64_t sequence = 0;
   uint64_t generation = 0;
   std::map<ShardId, HardState> shards;
+
+  uint64_t slot(uint64_t copy) const {
+    return sequence % (kHardStateSlots / 2) + copy * (kHardStateSlots / 2);
+  }
 };
 inline constexpr size_t kMaxHardStates = 160;
 void encode_hard_states(const HardStates& states, const StoreUuid& uuid, uint64_t slot,

@@ -3,7 +3,7 @@
 // the object's record as it is. Field by field in docs/internals/ONDISK_DISK.md.
 //
 // The extent has two holders, the log and the checkpoints that took the record, and is free when
-// neither names it any more (DataStore::give_back).
+// neither names it any more (DataSpace::give_back).
 #pragma once
 
 #include <string>

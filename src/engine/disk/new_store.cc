@@ -17,13 +17,13 @@ constexpr uint64_t kZeroBytes = 4 << 20;
 // What the steps share.
 struct NewStore {
   Disk& disk;
-  const DiskStore names;
+  const std::string directory;
   const Superblock superblock;
   const uint64_t first_bytes;  // of the WAL file
   const AlignedBuffer zeros{kZeroBytes};
   std::unique_ptr<File> file = {};  // that is being made
 
-  std::string path(int copy) const { return copy == 0 ? names.wal_path() : names.data_path(); }
+  std::string path(int copy) const { return store_path(directory, copy); }
   std::string new_path(int copy) const { return path(copy) + ".new"; }
   Status begin_file(int copy, uint64_t written);
   Status end_file(int copy, uint64_t written, uint64_t size);
@@ -59,8 +59,8 @@ Status NewStore::clean_up_after(const Status& status) {
     if (disk.exists(new_path(copy))) (void)disk.remove(new_path(copy));
   }
   if (status.code() != Code::kNoSpace) return status;
-  return {Code::kNoSpace, "no room for a new store in " + names.directory +
-                              ": its log begins with " + std::to_string(first_bytes >> 20) +
+  return {Code::kNoSpace, "no room for a new store in " + directory + ": its log begins with " +
+                              std::to_string(first_bytes >> 20) +
                               " MB. Give it a larger device, or set engine.wal_bytes lower (" +
                               status.message() + ")"};
 }
@@ -91,14 +91,12 @@ StoreSteps new_store_steps(Disk& disk, const std::string& directory, uint64_t wa
   superblock.wal_blocks = wal_blocks;
   superblock.allows_parts = true;  // no older version has used it
   superblock.checkpoint.wal.chain = superblock.uuid.low;
-  DiskStore names;
-  names.directory = directory;
   const uint64_t written = kRegionOffset + std::min(first_blocks, wal_blocks) * kBlock;
-  const std::shared_ptr<NewStore> store(new NewStore{disk, std::move(names), superblock, written});
+  const std::shared_ptr<NewStore> store(new NewStore{disk, directory, superblock, written});
   StoreSteps steps;
   add_file_steps(store, 0, written, kRegionOffset + wal_blocks * kBlock, &steps);
   add_file_steps(store, 1, kRegionOffset, kRegionOffset, &steps);
-  const auto sync_names = [store] { return store->disk.sync_directory(store->names.directory); };
+  const auto sync_names = [store] { return store->disk.sync_directory(store->directory); };
   steps.emplace_back(sync_names);
   for (const int copy : {1, 0}) {
     steps.emplace_back([=] {

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "engine/disk/data/record_reader.h"
 #include "engine/log_group.h"
 
 namespace holdfast::disk {
@@ -17,18 +18,23 @@ Extent part_of(const Extent& extent, uint64_t from) {
 
 }  // namespace
 
-Scrub::Scrub(Reactor& reactor, DataStore& data, const std::map<ShardId, ShardLog>& logs,
-             Hooks hooks)
-    : reactor_(reactor), data_(data), logs_(logs), hooks_(std::move(hooks)) {
+Scrub::Scrub(StoreFiles& files, Superblocks& superblocks, DataStore& data, const ShardLogs& logs,
+             LogFetcher& fetcher, const Checkpointer& checkpointer)
+    : files_(files),
+      superblocks_(superblocks),
+      data_(data),
+      logs_(logs),
+      fetcher_(fetcher),
+      checkpointer_(checkpointer) {
   rest();
 }
 
-Scrub::~Scrub() { reactor_.cancel(timer_); }
+Scrub::~Scrub() { files_.reactor.cancel(timer_); }
 
 void Scrub::start(uint64_t bytes_per_second, bool requested) {
   HF_ASSERT(!(report_.running && report_.requested) && bytes_per_second > 0);
   ++pass_;
-  reactor_.cancel(timer_);
+  files_.reactor.cancel(timer_);
   const ScrubReport before = std::exchange(report_, {});
   report_.passes = before.passes;
   report_.finished_wall_ms = before.finished_wall_ms;
@@ -37,18 +43,18 @@ void Scrub::start(uint64_t bytes_per_second, bool requested) {
   report_.requested = requested;
   report_.bytes_per_second = bytes_per_second;
   report_.segments = data_.segments().all().size();
-  phase_ = Phase::kRecords;
+  phase_ = &Scrub::check_records;
   block_ = 0;
   large_.reset();
   damaged_.clear();
   if (requested) log_info("scrub started", {{"segments", report_.segments}});
-  timer_ = reactor_.run_after(1, [this] { step(); });
+  timer_ = files_.reactor.run_after(1, [this] { (this->*phase_)(); });
 }
 
 void Scrub::stop() {
   if (!report_.running) return;
   ++pass_;
-  reactor_.cancel(std::exchange(timer_, 0));
+  files_.reactor.cancel(std::exchange(timer_, 0));
   report_.running = false;
   log_info("scrub stopped", {{"segments_checked", report_.segments_checked}});
   rest();
@@ -59,31 +65,17 @@ void Scrub::rest() {
   constexpr uint64_t kAverageBytesPerMs = 1024;
   const bool is_damaged = report_.known_damage() + report_.damaged_metadata > 0;
   const auto rest_ms = static_cast<int64_t>(is_damaged ? 0 : report_.bytes / kAverageBytesPerMs);
-  timer_ = reactor_.run_after(std::max(kMinRestMs, rest_ms), [this] {
+  timer_ = files_.reactor.run_after(std::max(kMinRestMs, rest_ms), [this] {
     timer_ = 0;
     start(kGentleBytesPerSecond, false);
   });
-}
-
-void Scrub::step() {
-  timer_ = 0;
-  switch (phase_) {
-    case Phase::kRecords:
-      return check_records();
-    case Phase::kPages:
-      return check_pages();
-    case Phase::kLog:
-      return check_log();
-    case Phase::kAnchors:
-      return check_anchors();
-  }
 }
 
 // With the next step, when so many bytes may be behind the last one.
 void Scrub::go_on(uint64_t bytes) {
   report_.bytes += bytes;
   const auto pause_ms = static_cast<int64_t>(bytes * 1000 / report_.bytes_per_second);
-  timer_ = reactor_.run_after(std::max<int64_t>(1, pause_ms), [this] { step(); });
+  timer_ = files_.reactor.run_after(std::max<int64_t>(1, pause_ms), [this] { (this->*phase_)(); });
 }
 
 // What it reads is checked if the segment is there then; after that the next step follows.
@@ -100,7 +92,7 @@ void Scrub::read(const Segment& segment, const Extent& part, Check check) {
 void Scrub::finish() {
   report_.running = false;
   ++report_.passes;
-  report_.finished_wall_ms = reactor_.clock().wall_ms();
+  report_.finished_wall_ms = files_.reactor.clock().wall_ms();
   report_.damaged_before = report_.damaged_records;
   rest();
   if (!report_.requested && report_.damages.empty()) return;
@@ -123,7 +115,7 @@ const Segment* Scrub::next_segment() const {
 void Scrub::check_records() {
   const Segment* segment = next_segment();
   if (segment != nullptr) return segment->single ? check_large(*segment) : check_shared(*segment);
-  phase_ = Phase::kPages;
+  phase_ = &Scrub::check_pages;
   block_ = 0;
   go_on(0);
 }
@@ -140,7 +132,7 @@ void Scrub::check_shared(const Segment& segment) {
        [this](const Segment& found, const Status& read, std::span<char> blocks) {
          segment_done(found);
          if (!read.ok()) return unreadable(found, read);
-         data_.check_records(found, blocks,
+         disk::check_records(files_.uuid, found, blocks,
                              [&](uint64_t offset, const Status& status, const Record& record) {
                                ++report_.records;
                                if (!status.ok()) record_damaged(found, offset, status, record.key);
@@ -151,7 +143,7 @@ void Scrub::check_shared(const Segment& segment) {
 
 void Scrub::check_large(const Segment& segment) {
   if (!large_ || large_->segment != segment.id) {
-    const uint64_t seed = data_.seed_of(segment, segment.extent.offset());
+    const uint64_t seed = record_seed(files_.uuid, segment.id, segment.extent.offset());
     large_ = Large{segment.id, 0, RecordHash(seed), {}};
   }
   read(segment, part_of(segment.extent, large_->blocks),
@@ -184,14 +176,15 @@ void Scrub::add_part(const Segment& segment, const Status& read, std::span<char>
 // --- what finds the records ---
 
 void Scrub::check_pages() {
-  if (hooks_.checkpoint_ends()) return go_on(0);
+  if (checkpointer_.finishing()) return go_on(0);
   const Segments::Map& all = data_.segments().all();
   auto at = all.lower_bound(block_);
   while (at != all.end() && at->second.page.count == 0) ++at;
   if (at == all.end()) {
-    phase_ = Phase::kLog;
+    phase_ = &Scrub::check_log;
     unread_.clear();
-    for (const auto& [shard, log] : logs_) unread_.push_back({shard, log.first(), log.last()});
+    for (const auto& [shard, log] : logs_.live())
+      unread_.push_back({shard, log.first(), log.last()});
     return go_on(0);
   }
   block_ = at->first + 1;
@@ -212,7 +205,7 @@ void Scrub::check_pages() {
 
 void Scrub::check_log() {
   if (unread_.empty()) {
-    phase_ = Phase::kAnchors;
+    phase_ = &Scrub::check_anchors;
     return go_on(0);
   }
   const auto was_read = [this, pass = pass_](const Result<std::string>& entries) {
@@ -231,16 +224,24 @@ void Scrub::check_log() {
     go_on(entries.ok() ? entries.value().size() : 0);
   };
   const Unread next = unread_.back();
-  hooks_.fetch_log(next.shard, next.from, next.to, lifetime_.guard(was_read));
+  fetcher_.fetch_log(next.shard, next.from, next.to, kSegmentBlocks * kBlock,
+                     lifetime_.guard(was_read));
 }
 
+// Root and superblocks are what the next start begins with.
 void Scrub::check_anchors() {
-  if (hooks_.checkpoint_ends()) return go_on(0);
-  hooks_.check_anchors([this, pass = pass_](const Status& status) {
+  if (checkpointer_.finishing()) return go_on(0);
+  const Superblock& newest = superblocks_.newest();
+  const auto ended = [this, pass = pass_, sequence = newest.sequence](const Status& status) {
     if (pass != pass_) return;
-    if (status.code() == Code::kUnavailable) return go_on(0);
-    if (!status.ok()) metadata_damaged(status);
+    const bool changed = checkpointer_.finishing() || superblocks_.newest().sequence != sequence;
+    if (changed || status.code() == Code::kUnavailable) return go_on(0);  // X2
+    if (!status.ok()) metadata_damaged(files_.with_place(status));
     finish();
+  };
+  superblocks_.check([this, pointer = newest.checkpoint, ended](const Status& status) {
+    if (!status.ok() || pointer.id == 0) return ended(status);
+    data_.check_root(pointer, ended);
   });
 }
 

@@ -21,20 +21,8 @@
 // Threads: the reactor's.
 #pragma once
 
-#include <algorithm>
-#include <cstdint>
-#include <functional>
-#include <map>
-#include <optional>
-#include <span>
-#include <string>
-#include <vector>
-
-#include "base/lifetime.h"
-#include "base/reactor/reactor.h"
-#include "engine/disk/data_store.h"
-#include "engine/disk/shard_log.h"
-#include "engine/engine.h"
+#include "engine/disk/checkpointer.h"
+#include "engine/disk/log/fetcher.h"
 
 namespace holdfast::disk {
 
@@ -65,15 +53,8 @@ class Scrub {
   static constexpr uint64_t kGentleBytesPerSecond = 8 << 20;
   static constexpr int64_t kMinRestMs = 60'000;
 
-  struct Hooks {
-    std::function<bool()> checkpoint_ends;  // X2
-    // Root and superblocks, read again. kUnavailable: a checkpoint came between.
-    std::function<void(Engine::Done)> check_anchors;
-    std::function<void(ShardId, Seq from, Seq to, const Engine::LogRead&)> fetch_log;
-  };
-
-  // `reactor`, `data` and `logs` outlive the scrub.
-  Scrub(Reactor& reactor, DataStore& data, const std::map<ShardId, ShardLog>& logs, Hooks hooks);
+  Scrub(StoreFiles& files, Superblocks& superblocks, DataStore& data, const ShardLogs& logs,
+        LogFetcher& fetcher, const Checkpointer& checkpointer);
   ~Scrub();
   Scrub(const Scrub&) = delete;
   Scrub& operator=(const Scrub&) = delete;
@@ -90,7 +71,6 @@ class Scrub {
   bool take_damaged(ShardId shard, const Engine::RecordVisitor& visit);
 
  private:
-  enum class Phase : uint8_t { kRecords, kPages, kLog, kAnchors };
   struct Damaged {
     ShardId shard;
     DbId db;
@@ -108,7 +88,6 @@ class Scrub {
   using Check = std::function<void(const Segment& segment, const Status& read, std::span<char>)>;
 
   void rest();
-  void step();
   void go_on(uint64_t bytes);
   void read(const Segment& segment, const Extent& part, Check check);
   const Segment* next_segment() const;
@@ -127,14 +106,16 @@ class Scrub {
   void metadata_damaged(const Status& status);
   void tell(const std::string& damage);
 
-  Reactor& reactor_;
+  StoreFiles& files_;
+  Superblocks& superblocks_;
   DataStore& data_;
-  const std::map<ShardId, ShardLog>& logs_;
-  const Hooks hooks_;
+  const ShardLogs& logs_;
+  LogFetcher& fetcher_;
+  const Checkpointer& checkpointer_;
   TimerId timer_ = 0;
-  uint64_t pass_ = 0;  // one that ended does not look at what it still reads
-  Phase phase_ = Phase::kRecords;
-  uint64_t block_ = 0;  // segments that begin before it are done, in this phase
+  uint64_t pass_ = 0;                 // one that ended does not look at what it still reads
+  void (Scrub::*phase_)() = nullptr;  // takes the next step
+  uint64_t block_ = 0;                // segments that begin before it are done, in this phase
   std::optional<Large> large_;
   // What is still to be read of each log. Entries that are appended meanwhile wait for the next
   // pass.

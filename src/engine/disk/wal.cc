@@ -66,9 +66,9 @@ void Wal::enqueue(WalAppend append) {
   HF_ASSERT(append.bytes().size() <= max_payload());
   if (mutant(Mutant::kRetryFailedFlush)) failure_ = {};
   if (!failure_.ok()) {
-    reactor_.post([done = std::move(append.done), reason = failure_.message()] {
+    reactor_.post(lifetime_.guard([done = std::move(append.done), reason = failure_.message()] {
       if (done) done({Code::kPoisoned, "an earlier write failed: " + reason}, {});
-    });
+    }));
     return;
   }
   pending_bytes_ += append.bytes().size();

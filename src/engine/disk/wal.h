@@ -33,6 +33,7 @@
 
 #include "base/bytes.h"
 #include "base/io/block_writer.h"
+#include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "engine/disk/wal_format.h"
 
@@ -83,6 +84,7 @@ class Wal {
   void append_in_one_block(std::vector<WalAppend> appends);
   // Issues what waits for more entries. What waits still, waits for room.
   void hurry();
+  const WalIdentity& identity() const { return identity_; }
   uint64_t max_payload() const { return max_payload_; }
   // Writes the empty block of W3 now, if it is due and all is idle.
   void bear_witness();
@@ -164,6 +166,7 @@ class Wal {
   uint32_t gather_pause_ = 0;   // batches
   Status failure_;
   WalStats stats_;
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast::disk

@@ -6,15 +6,24 @@
 
 namespace holdfast::disk {
 
-WalGrowth::WalGrowth(BlockWriter& writer, Wal& wal, const WalIdentity& identity, uint64_t room,
-                     uint64_t ahead, Ended ended)
-    : writer_(writer),
+WalGrowth::WalGrowth(Reactor& reactor, BlockWriter& writer, Wal& wal, uint64_t room, uint64_t ahead,
+                     Ended ended)
+    : reactor_(reactor),
+      writer_(writer),
       wal_(wal),
-      identity_(identity),
+      identity_(wal.identity()),
       room_(room),
       ahead_(ahead),
       ended_(std::move(ended)) {
   follow();
+}
+
+// 100 MB a second: others use the device, too.
+void WalGrowth::fill() {
+  constexpr int64_t kPauseMs = 10;
+  if (!writing_ && room_ < identity_.ring_blocks) write();
+  if (room_ >= identity_.ring_blocks || wal_.ring_ends()) return;
+  timer_ = reactor_.run_after(kPauseMs, [this] { fill(); });
 }
 
 void WalGrowth::write() {

@@ -4,7 +4,7 @@
 // system change its own metadata, which no reply should wait for.
 //
 // In the first round of the ring, block n lies at place n whatever the size of the ring is. So
-// where the device has no room for more, the ring can still end there: see DiskEngine::end_ring().
+// where the device has no room for more, the ring can still end there: see LogAppender::end_ring().
 //
 // Invariant: the log writes only to blocks whose zeros are on the device, so the two never meet.
 // Threads: the reactor's.
@@ -25,24 +25,23 @@ class WalGrowth {
 
   // The ring has room up to block `room`, as the log knows, and shall have as many `ahead` of the
   // log. `writer` and `wal` outlive this.
-  WalGrowth(BlockWriter& writer, Wal& wal, const WalIdentity& identity, uint64_t room,
-            uint64_t ahead, Ended ended);
+  WalGrowth(Reactor& reactor, BlockWriter& writer, Wal& wal, uint64_t room, uint64_t ahead,
+            Ended ended);
+  ~WalGrowth() { reactor_.cancel(timer_); }
 
   // To be called when the log has gone on. Cheap.
   void follow() {
     if (!writing_ && room_ < identity_.ring_blocks && room_ < wal_.end().block + ahead_) write();
   }
-  // One piece more, though the log has not come near. False: there is no more to be had.
-  bool go_on() {
-    if (!writing_ && room_ < identity_.ring_blocks) write();
-    return room_ < identity_.ring_blocks && !wal_.ring_ends();
-  }
+  // Takes all of the room by and by, though the log has not come near.
+  void fill();
 
  private:
   static constexpr uint64_t kPieceBlocks = 256;
 
   void write();
 
+  Reactor& reactor_;
   BlockWriter& writer_;
   Wal& wal_;
   const WalIdentity identity_;
@@ -50,6 +49,7 @@ class WalGrowth {
   const uint64_t ahead_;
   const Ended ended_;
   bool writing_ = false;  // for good, when it has ended
+  TimerId timer_ = 0;
 };
 
 }  // namespace holdfast::disk

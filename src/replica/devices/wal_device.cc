@@ -118,7 +118,7 @@ void WalDevice::close() {
 
 uint64_t WalDevice::used_bytes() const {
   std::map<std::string, uint64_t> facts;
-  for (const EngineFact& fact : engine_->describe(EnginePart::kLog)) {
+  for (const EngineFact& fact : engine_->monitor().describe(EnginePart::kLog)) {
     if (const uint64_t* number = std::get_if<uint64_t>(&fact.value)) facts[fact.name] = *number;
   }
   const uint64_t blocks = facts["ring_blocks"];

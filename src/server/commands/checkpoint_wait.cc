@@ -22,7 +22,7 @@ void wait_for_checkpoint(CommandContext& c) {
   const auto wait = std::make_shared<Wait>(Wait{all.size(), {}});
   session_of(c).wait_until(BlockReason::kSave, [wait, &server = c.server](ReplyWriter& reply) {
     if (wait->left > 0) {
-      const auto is_stuck = [](Shard& shard) { return shard.engine().waits_for_space(); };
+      const auto is_stuck = [](Shard& shard) { return shard.engine().device().waits_for_space; };
       if (!server.shards().any(is_stuck)) return false;
       wait->error = {Code::kNoSpace, "the device of data.dir is full; free some space on it"};
     }

@@ -38,7 +38,7 @@ void reply_facts(CommandContext& c, const EngineFacts& facts) {
 
 void reply_part(CommandContext& c, EnginePart part, const char* what) {
   if (!has_engine(c)) return;
-  const EngineFacts facts = c.shard().engine().describe(part);
+  const EngineFacts facts = c.shard().engine().monitor().describe(part);
   if (facts.empty()) return c.fail("ERR the engine '" + engine_name(c) + "' has no " + what);
   reply_facts(c, facts);
 }
@@ -60,7 +60,8 @@ void engine_info(CommandContext& c) {
                        {"scrub_damaged_records", stats.damaged_records},
                        {"out_of_space", uint64_t{engine.out_of_space()}},
                        {"poisoned", uint64_t{c.shard().failed()}}};
-  for (EngineFact& fact : engine.describe(EnginePart::kFiles)) facts.push_back(std::move(fact));
+  for (EngineFact& fact : engine.monitor().describe(EnginePart::kFiles))
+    facts.push_back(std::move(fact));
   reply_facts(c, facts);
 }
 
@@ -75,11 +76,11 @@ void scrub(CommandContext& c) {
   if (!has_engine(c)) return;
   Engine& engine = c.shard().engine();
   if (c.is(2, "STOP")) {
-    engine.stop_scrub();
+    engine.monitor().stop_scrub();
     return c.reply.ok();
   }
   if (!c.is(2, "START")) return c.fail();
-  const Status status = engine.start_scrub(c.options().engine_scrub_mb_per_second << 20);
+  const Status status = engine.monitor().start_scrub(c.options().engine_scrub_mb_per_second << 20);
   if (status.code() == Code::kNotFound) {
     return c.fail("ERR the engine '" + engine_name(c) + "' has no scrub");
   }

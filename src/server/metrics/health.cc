@@ -29,7 +29,7 @@ class Finder {
 
   std::vector<Problem> find() {
     const std::vector<Shard*>& shards = server_.shards().all();
-    if (!shards.empty()) found_ = shards[0]->engine().problems();  // they share it
+    if (!shards.empty()) found_ = shards[0]->engine().monitor().problems();  // they share it
     for (const Shard* shard : server_.router().hosted_shards()) look_at(*shard);
     of_.clear();
     look_for_coordinators();

@@ -252,7 +252,7 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   const EngineStats engine = first == nullptr ? EngineStats() : first->engine().stats();
   const bool failed =
       shards.any(std::mem_fn(&Shard::failed)) ||
-      (first != nullptr && (first->engine().out_of_space() || first->engine().removed()));
+      (first != nullptr && (first->engine().out_of_space() || first->engine().device().removed));
   const MetricValue status = MetricValue::word(!failed, "ok", "err");
   const auto checkpoints = [&shards](auto figure) {
     return shards.sum([figure](Shard& shard) { return (shard.checkpoint().*figure)(); });

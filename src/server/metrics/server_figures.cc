@@ -25,7 +25,7 @@ uint64_t keys_of(const Keyspace& keyspace) {
 // By the files, whatever of them is in use; of engines that do not say that, what they keep.
 uint64_t room_taken(const Engine& engine) {
   uint64_t bytes = 0;
-  for (const EngineFact& fact : engine.describe(EnginePart::kFiles)) {
+  for (const EngineFact& fact : engine.monitor().describe(EnginePart::kFiles)) {
     if (fact.name.ends_with("_file_bytes")) bytes += std::get<uint64_t>(fact.value);
   }
   const EngineStats stats = engine.stats();

@@ -60,7 +60,8 @@ void add_commits(const Shards& shards, MetricSheet& t) {
 void add_room(const FigureSource& s, MetricSheet& t) {
   std::map<std::string, uint64_t> log;
   if (!s.shards.all().empty()) {
-    for (const EngineFact& fact : s.shards.all()[0]->engine().describe(EnginePart::kLog)) {
+    for (const EngineFact& fact :
+         s.shards.all()[0]->engine().monitor().describe(EnginePart::kLog)) {
       if (const auto* number = std::get_if<uint64_t>(&fact.value)) log[fact.name] = *number;
     }
   }

@@ -91,7 +91,7 @@ TEST_CASE("disk carry: a shard that takes no checkpoint does not block the other
     REQUIRE(store.write_blocks(10 * kRingBlocks));
     CHECK(disk.read_file("store/data").value().size() == data_bytes);
     CHECK(store.read(3, 9) == stuck_entries());
-    CHECK(store.engine.problems().empty());
+    CHECK(store.engine.monitor().problems().empty());
     store.engine.truncate_suffix(kStuck, 7, kAny);
     REQUIRE(store.append(kStuck, make_group(8, 10, "next")));
     store.engine.close();
@@ -213,14 +213,14 @@ TEST_CASE("disk carry: on a full device the log stays, which is a problem until 
   REQUIRE(store.append(kStuck, group_of(1, 1, entry)));
   disk.leave_room(0);
   CHECK(!store.write_blocks(kRingBlocks));
-  const std::vector<Problem> problems = store.engine.problems();
+  const std::vector<Problem> problems = store.engine.monitor().problems();
   const auto full = std::ranges::find(problems, "log-full", &Problem::name);
   REQUIRE(full != problems.end());
   CHECK(full->text.ends_with(
       "shard 1, whose entries cannot be moved out of the way: the device is full"));
   disk.leave_room(1 << 30);
   CHECK(store.write_blocks(kRingBlocks));
-  CHECK(store.engine.problems().empty());
+  CHECK(store.engine.monitor().problems().empty());
   CHECK((store.read(1, 1) == entry));
 }
 

@@ -401,7 +401,7 @@ TEST_CASE("disk engine: a full device is not asked for room again and again") {
   const std::vector<RecordWrite> records(40, {{0, 1, "key"}, false, image});
   store.engine->write_records(kShard, records, [](const Status&, const auto&) {});
   CHECK(store.engine->out_of_space());
-  CHECK(store.engine->waits_for_space());
+  CHECK(store.engine->device().waits_for_space);
   const uint64_t refused = disk.refused_reserves();
   CHECK(refused > 0);
   CHECK(refused <= 8);  // not for each record

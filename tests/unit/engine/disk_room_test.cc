@@ -27,7 +27,7 @@ void use_log(SimStore& store, uint64_t bytes) {
 
 std::vector<std::string> problems(const SimStore& store) {
   std::vector<std::string> names;
-  for (const Problem& one : store.engine.problems()) names.push_back(one.name);
+  for (const Problem& one : store.engine.monitor().problems()) names.push_back(one.name);
   return names;
 }
 
@@ -136,11 +136,11 @@ TEST_CASE("disk room: files that are removed under a running store are missed") 
   CHECK(problems(alone).empty());
   REQUIRE(disk.rename("store/data", "elsewhere").ok());
   alone.reactor.run_for(2000);
-  CHECK(alone.engine.removed());
+  CHECK(alone.engine.device().removed);
   CHECK(problems(alone) == std::vector<std::string>{"store-removed"});
   REQUIRE(disk.rename("elsewhere", "store/data").ok());
   alone.reactor.run_for(2000);
-  CHECK(!alone.engine.removed());
+  CHECK(!alone.engine.device().removed);
   alone.engine.close();
 
   SimStore member(disk);  // others have what it holds: it ends

@@ -20,7 +20,7 @@ struct Store : SimStore {
   explicit Store(SimDisk& on) : SimStore(on, 32 << 20) {}
 
   void scrub() {
-    REQUIRE(engine.start_scrub(kPace).ok());
+    REQUIRE(engine.monitor().start_scrub(kPace).ok());
     REQUIRE(reactor.run_until([this] { return number("running") == 0; }, 600'000));
   }
   uint64_t number(std::string_view name) { return std::get<0>(fact(EnginePart::kScrub, name)); }
@@ -193,7 +193,7 @@ TEST_CASE("scrub: what changes, moves and vanishes meanwhile is no damage" *
     store.put("huge", 2'500'000);
     store.checkpoint();
     for (int round = 0; round < 12; ++round) {
-      if (store.number("running") == 0) REQUIRE(store.engine.start_scrub(4 << 20).ok());
+      if (store.number("running") == 0) REQUIRE(store.engine.monitor().start_scrub(4 << 20).ok());
       for (int i = 0; i < 1000; ++i) {
         store.put("key:" + std::to_string(store.random.below(3000)), 400);
       }
@@ -214,7 +214,7 @@ TEST_CASE("scrub: what a checkpoint writes anew while it is read is no damage (X
   fill(store, 100);
   store.checkpoint();
   for (int round = 0; round < 1000; ++round) {
-    if (store.number("running") == 0) REQUIRE(store.engine.start_scrub(kPace).ok());
+    if (store.number("running") == 0) REQUIRE(store.engine.monitor().start_scrub(kPace).ok());
     for (int i = 0; i < 8; ++i) store.put("key:" + std::to_string(store.random.below(100)), 400);
     store.turn();
     if (store.random.one_in(6)) store.replica.shard.checkpoint().start();
@@ -234,7 +234,7 @@ TEST_CASE("scrub: a place that became another segment's while it was read is no 
     fill(store, 3000);
     store.checkpoint();
     disk.hold_reads(64 << 10);
-    REQUIRE(store.engine.start_scrub(kPace).ok());
+    REQUIRE(store.engine.monitor().start_scrub(kPace).ok());
     store.reactor.run_for(10);
     for (int i = 0; i < 12; ++i) {
       fill(store, 3000);
@@ -286,14 +286,14 @@ TEST_CASE("scrub: one at a time; it can be stopped and begun anew") {
   Store store(disk);
   fill(store, 10'000);
   store.checkpoint();
-  REQUIRE(store.engine.start_scrub(1 << 20).ok());
-  CHECK(store.engine.start_scrub(1 << 20).code() == Code::kUnavailable);
+  REQUIRE(store.engine.monitor().start_scrub(1 << 20).ok());
+  CHECK(store.engine.monitor().start_scrub(1 << 20).code() == Code::kUnavailable);
   store.reactor.run_for(1500);
   const uint64_t checked = store.number("segments_checked");
   CHECK(checked >= 1);
   CHECK(checked <= 3);  // the pace
-  store.engine.stop_scrub();
-  store.engine.stop_scrub();
+  store.engine.monitor().stop_scrub();
+  store.engine.monitor().stop_scrub();
   store.reactor.run_for(5000);
   CHECK(store.number("running") == 0);
   CHECK(store.number("segments_checked") == checked);
@@ -310,9 +310,9 @@ TEST_CASE("scrub: what one that was stopped still reads is not told of the next 
   store.put("huge", 3'500'000);
   store.checkpoint();
   for (int64_t ms : {2, 50, 300, 700, 1500}) {
-    REQUIRE(store.engine.start_scrub(kPace).ok());
+    REQUIRE(store.engine.monitor().start_scrub(kPace).ok());
     store.reactor.run_for(ms);
-    store.engine.stop_scrub();
+    store.engine.monitor().stop_scrub();
   }
   store.scrub();
   CHECK(store.number("records_checked") == 6001);

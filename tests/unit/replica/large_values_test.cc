@@ -20,7 +20,7 @@ std::string noise(Random& random) {
 
 uint64_t used_blocks(DiskGroup::Node& node) {
   uint64_t size = 0, free = 0;
-  for (const EngineFact& fact : node.engine->describe(EnginePart::kFiles)) {
+  for (const EngineFact& fact : node.engine->monitor().describe(EnginePart::kFiles)) {
     if (fact.name == "data_file_bytes") size = std::get<0>(fact.value);
     if (fact.name == "data_free_bytes") free = std::get<0>(fact.value);
   }

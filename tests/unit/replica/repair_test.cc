@@ -58,7 +58,7 @@ TEST_CASE(
   // It is written anew, elsewhere.
   w.step(1000);
   CHECK_FALSE(w.find(node, "key:7")->dirty());
-  REQUIRE(node.engine->start_scrub(100 << 20).ok());
+  REQUIRE(node.engine->monitor().start_scrub(100 << 20).ok());
   w.step(1000);
   CHECK(node.engine->stats().damaged_records == 0);
   w.check_same();
@@ -102,14 +102,14 @@ TEST_CASE("repair: a record that a scrub finds damaged is repaired, its value be
   World w(4, false);
   fill_cold(w);
   for (auto& [id, node] : w.nodes) w.damage_record(*node, "key:" + std::to_string(id), 100);
-  for (auto& [id, node] : w.nodes) REQUIRE(node->engine->start_scrub(100 << 20).ok());
+  for (auto& [id, node] : w.nodes) REQUIRE(node->engine->monitor().start_scrub(100 << 20).ok());
   w.step(3000);
   for (auto& [id, node] : w.nodes) {
     CHECK(node->repairs().repaired == 1);
     CHECK(w.value(*node, "key:" + std::to_string(id)) == kValue + std::to_string(id));
   }
   w.checkpoint_all();
-  for (auto& [id, node] : w.nodes) REQUIRE(node->engine->start_scrub(100 << 20).ok());
+  for (auto& [id, node] : w.nodes) REQUIRE(node->engine->monitor().start_scrub(100 << 20).ok());
   w.step(1000);
   for (auto& [id, node] : w.nodes) CHECK(node->engine->stats().damaged_records == 0);
   w.check_same();

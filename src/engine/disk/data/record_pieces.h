@@ -3,9 +3,9 @@
 // has the hash.
 #pragma once
 
-#include <functional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "base/io/aligned_buffer.h"
 #include "engine/disk/layout.h"
@@ -15,12 +15,12 @@ namespace holdfast::disk {
 
 class RecordPieces {
  public:
-  // Gives the next bytes of the image, as many as fit, and returns how many.
-  using Fill = std::function<size_t(std::span<char> out)>;
-
+  // The image comes in parts, of `image_size` bytes in all. Each lives until parts_taken() counts
+  // it.
   RecordPieces(const RecordHeader& header, std::string_view key, size_t image_size,
-               const Extent& extent, uint64_t seed, Fill fill);
+               const Extent& extent, uint64_t seed, std::vector<std::string_view> image);
 
+  size_t parts_taken() const { return part_; }
   bool done() const { return done_; }
   struct Piece {
     Extent extent;
@@ -35,7 +35,8 @@ class RecordPieces {
   void fill(std::span<char> out);
 
   const Extent extent_;
-  const Fill fill_;
+  std::vector<std::string_view> image_;  // what is left of each part
+  size_t part_ = 0;
   AlignedBuffer first_;
   RecordWriter writer_;
   uint64_t blocks_;  // that were given, the first ones counted

@@ -1,26 +1,24 @@
-// How a DataStore reads many records in the order of the file; see RecordSweep in engine.h.
+// Reads many records in the order of the file; see RecordSweep in engine.h.
 //
 // A sweep has a bit for each record that it was given, like the segment that holds the record. That
 // segment is pinned until it has been read, so the sweep sees the records as they were.
 //
 // Bounds: the bits take a 256th of the size of their segments, and kAheadBytes are read at a time.
-#include <algorithm>
 #include <bit>
-#include <utility>
 
-#include "base/assert.h"
-#include "engine/disk/data_store.h"
+#include "engine/disk/data/record_reader.h"
 
 namespace holdfast::disk {
+namespace {
 
-class DataStore::Sweep final : public RecordSweep {
+class Sweep final : public RecordSweep {
  public:
-  Sweep(DataStore& store, std::function<void()> arrived)
-      : store_(store), arrived_(std::move(arrived)) {}
+  Sweep(StoreFiles& files, DataSpace& space, const DataStore& data, Task arrived)
+      : files_(files), space_(space), data_(data), arrived_(std::move(arrived)) {}
 
   bool takes(RecordRef ref) const override {
-    const Segment* segment = store_.segments_.find(ref);
-    return segment != nullptr && !segment->single && store_.on_device(*segment);
+    const Segment* segment = data_.segments().find(ref);
+    return segment != nullptr && !segment->single && data_.on_device(*segment);
   }
   void add(RecordRef ref) override;
   bool at_end() const override { return wanted_.empty() && pieces_.empty(); }
@@ -29,6 +27,7 @@ class DataStore::Sweep final : public RecordSweep {
   void pop() override;
 
  private:
+  using Pin = DataSpace::Pin;
   static constexpr uint64_t kPieceBytes = 256 << 10;
   static constexpr uint64_t kAheadBytes = 1 << 20;
   static constexpr size_t kAheadPieces = 32;
@@ -61,8 +60,10 @@ class DataStore::Sweep final : public RecordSweep {
 
   void ask();
 
-  DataStore& store_;
-  const std::function<void()> arrived_;
+  StoreFiles& files_;
+  DataSpace& space_;
+  const DataStore& data_;
+  const Task arrived_;
   std::map<uint64_t, Wanted> wanted_;  // by first block
   std::deque<Piece> pieces_;
   uint64_t asked_bytes_ = 0;
@@ -71,27 +72,27 @@ class DataStore::Sweep final : public RecordSweep {
   Lifetime lifetime_;
 };
 
-void DataStore::Sweep::add(RecordRef ref) {
+void Sweep::add(RecordRef ref) {
   HF_ASSERT(pieces_.empty());
-  const Segment& segment = *store_.segments_.find(ref);
+  const Segment& segment = *data_.segments().find(ref);
   auto at = wanted_.find(segment.extent.block);
   if (at == wanted_.end()) {
-    at = wanted_.try_emplace(segment.extent.block, segment, store_.pin(segment)).first;
+    at = wanted_.try_emplace(segment.extent.block, segment, space_.pin(segment.extent.block)).first;
   }
   Wanted& wanted = at->second;
   if (wanted.pin->lost) return;  // The blocks may be another segment's, and next() will fail.
-  const RecordPlace place = *store_.place_of({0, 0, {}, ref});
+  const RecordPlace place = place_of(segment, {0, 0, {}, ref});
   const uint64_t unit = ref - make_ref(wanted.extent.offset());
   wanted.bits[unit / 64] |= uint64_t{1} << (unit % 64);
   wanted.longest = std::max(wanted.longest, place.first + place.size - place.offset);
 }
 
-bool DataStore::Sweep::ready() {
+bool Sweep::ready() {
   while (!wanted_.empty() && asked_bytes_ < kAheadBytes && pieces_.size() < kAheadPieces) ask();
   return pieces_.front().read.has_value();
 }
 
-void DataStore::Sweep::ask() {
+void Sweep::ask() {
   Wanted& wanted = wanted_.begin()->second;
   Piece& piece = pieces_.emplace_back(Piece{wanted.id, wanted.pin});
   const uint64_t begin = wanted.extent.offset(), end = begin + wanted.extent.bytes();
@@ -114,15 +115,16 @@ void DataStore::Sweep::ask() {
   HF_ASSERT(!piece.offsets.empty());
   if (wanted.word == wanted.bits.size()) wanted_.erase(wanted_.begin());
   asked_bytes_ += piece.end - piece.first;
-  store_.writer_->read(piece.first, piece.end - piece.first,
-                       lifetime_.guard([this, &piece](const Status& status, AlignedBuffer blocks) {
-                         piece.read = status;
-                         piece.blocks = std::move(blocks);
-                         if (&piece == &pieces_.front()) arrived_();
-                       }));
+  files_.data_writer->read(
+      piece.first, piece.end - piece.first,
+      lifetime_.guard([this, &piece](const Status& status, AlignedBuffer blocks) {
+        piece.read = status;
+        piece.blocks = std::move(blocks);
+        if (&piece == &pieces_.front()) arrived_();
+      }));
 }
 
-Status DataStore::Sweep::next(RecordKey* record, std::string_view* image) {
+Status Sweep::next(RecordKey* record, std::string_view* image) {
   Piece& piece = pieces_.front();
   HF_ASSERT(piece.read);
   if (piece.pin->lost) {
@@ -133,7 +135,7 @@ Status DataStore::Sweep::next(RecordKey* record, std::string_view* image) {
   Status status = *piece.read;
   if (status.ok()) {
     status = decode_record_at(piece.blocks.span().subspan(offset - piece.first),
-                              record_seed(store_.uuid_, piece.segment, offset), &found, &scratch_);
+                              record_seed(files_.uuid, piece.segment, offset), &found, &scratch_);
   }
   if (!status.ok()) {
     piece.pin->damaged = true;
@@ -146,7 +148,7 @@ Status DataStore::Sweep::next(RecordKey* record, std::string_view* image) {
   return {};
 }
 
-void DataStore::Sweep::pop() {
+void Sweep::pop() {
   Piece& piece = pieces_.front();
   piece.offsets.pop_front();
   if (!piece.offsets.empty()) return;
@@ -154,36 +156,12 @@ void DataStore::Sweep::pop() {
   pieces_.pop_front();
 }
 
+}  // namespace
+
 // On a full device, the first delete would make a sweep fail.
-std::unique_ptr<RecordSweep> DataStore::begin_sweep(const std::function<void()>& arrived) {
-  return out_of_space_ ? nullptr : std::make_unique<Sweep>(*this, arrived);
-}
-
-std::shared_ptr<DataStore::Pin> DataStore::pin(const Segment& segment) {
-  const uint64_t block = segment.extent.block;
-  if (std::shared_ptr<Pin> known = pins_[block].lock()) return known;
-  const auto unpin = [this, block, alive = lifetime_.alive()](Pin* unused) {
-    const std::unique_ptr<Pin> pin(unused);
-    if (!*alive || pin->lost) return;
-    pins_.erase(block);
-    if (pin->dropped.count > 0) give_back(pin->dropped);
-  };
-  std::shared_ptr<Pin> pin(new Pin(), unpin);
-  pins_[block] = pin;
-  return pin;
-}
-
-// Writers come before copies. False: no pin had blocks to give.
-bool DataStore::break_pins() {
-  std::vector<Extent> freed;
-  std::erase_if(pins_, [&freed](const auto& each) {
-    Pin& pin = *each.second.lock();
-    pin.lost = pin.dropped.count > 0 && !pin.damaged;
-    if (pin.lost) freed.push_back(pin.dropped);
-    return pin.lost;
-  });
-  for (const Extent& extent : freed) give_back(extent);
-  return !freed.empty();
+std::unique_ptr<RecordSweep> begin_sweep(StoreFiles& files, DataSpace& space, const DataStore& data,
+                                         const Task& arrived) {
+  return space.out_of_space() ? nullptr : std::make_unique<Sweep>(files, space, data, arrived);
 }
 
 }  // namespace holdfast::disk

@@ -1,5 +1,5 @@
 // See extents.h.
-#include "engine/disk/extents.h"
+#include "engine/disk/data/extents.h"
 
 #include <iterator>
 #include <string>

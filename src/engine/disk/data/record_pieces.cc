@@ -1,5 +1,5 @@
 // See record_pieces.h.
-#include "engine/disk/record_pieces.h"
+#include "engine/disk/data/record_pieces.h"
 
 #include <algorithm>
 #include <cstring>
@@ -8,20 +8,26 @@
 namespace holdfast::disk {
 
 RecordPieces::RecordPieces(const RecordHeader& header, std::string_view key, size_t image_size,
-                           const Extent& extent, uint64_t seed, Fill fill)
+                           const Extent& extent, uint64_t seed, std::vector<std::string_view> image)
     : extent_(extent),
-      fill_(std::move(fill)),
+      image_(std::move(image)),
       first_(AlignedBuffer::uninitialized(
           std::min(std::max(kPieceBlocks, blocks_for(plain_record_size(key, 0))), extent.count) *
           kBlock)),
       writer_(header, key, image_size, seed, first_.data()),
       blocks_(first_.size() / kBlock) {
-  this->fill(first_.span().subspan(plain_record_size(key, 0)));
+  fill(first_.span().subspan(plain_record_size(key, 0)));
 }
 
 // With zeros behind the image's end.
 void RecordPieces::fill(std::span<char> out) {
-  const size_t count = fill_(out);
+  size_t count = 0;
+  while (count < out.size() && part_ < image_.size()) {
+    const size_t copied = image_[part_].copy(out.data() + count, out.size() - count);
+    count += copied;
+    image_[part_].remove_prefix(copied);
+    if (image_[part_].empty()) ++part_;
+  }
   writer_.add(out.first(count));
   if (count < out.size()) std::memset(out.data() + count, 0, out.size() - count);
 }

@@ -2,14 +2,12 @@
 //
 // The record gets its place at once, but is named, by a segment of its own, only when all of it is
 // on the device: checkpoints of other shards may end meanwhile.
-#include <algorithm>
-#include <cstring>
 #include <optional>
 #include <utility>
 
 #include "base/held_memory.h"
-#include "engine/disk/data_store.h"
-#include "engine/disk/record_pieces.h"
+#include "engine/disk/data/data_store.h"
+#include "engine/disk/data/record_pieces.h"
 
 namespace holdfast::disk {
 
@@ -22,24 +20,8 @@ struct DataStore::LargeRecord {
   uint64_t segment = 0;
   Extent extent = {};
   std::optional<RecordPieces> pieces = {};
-  size_t part = 0, at = 0;  // what comes next of the image
+  size_t freed = 0;  // parts of the image
   size_t in_flight = 0;
-
-  size_t fill(std::span<char> out) {
-    size_t filled = 0;
-    while (filled < out.size() && part < image.size()) {
-      const std::string_view rest = std::string_view(image[part]).substr(at);
-      const size_t count = std::min(rest.size(), out.size() - filled);
-      std::memcpy(out.data() + filled, rest.data(), count);
-      filled += count;
-      at += count;
-      if (count < rest.size()) break;
-      held->shrink(image[part].capacity());
-      std::string().swap(image[part++]);
-      at = 0;
-    }
-    return filled;
-  }
 };
 
 void DataStore::write_large(ShardId shard, const RecordKey& key, std::vector<std::string> image,
@@ -55,19 +37,19 @@ void DataStore::write_large(ShardId shard, const RecordKey& key, std::vector<std
                                                           std::move(image),
                                                           std::move(done),
                                                           std::make_unique<HeldMemory>(memory)});
-  when_space([this, record, header, size, key = std::string(key.key)] {
+  space_.when_space([this, record, header, size, key = std::string(key.key)] {
     if (!failure_.ok()) {
       post([this, record] { record->done(failure_, {}); });
       return true;
     }
     const size_t head = plain_record_size(key, 0);
-    const auto extent = allocate(blocks_for(head + size));
+    const auto extent = space_.allocate(blocks_for(head + size));
     if (!extent) return false;
     record->extent = *extent;
     record->segment = next_segment_++;
     record->pieces.emplace(
-        header, key, size, *extent, record_seed(uuid_, record->segment, extent->offset()),
-        [image = record.get()](std::span<char> out) { return image->fill(out); });
+        header, key, size, *extent, record_seed(files_.uuid, record->segment, extent->offset()),
+        std::vector<std::string_view>(record->image.begin(), record->image.end()));
     write_piece(record);
     return true;
   });
@@ -77,29 +59,31 @@ void DataStore::write_large(ShardId shard, const RecordKey& key, std::vector<std
 void DataStore::write_piece(const std::shared_ptr<LargeRecord>& record) {
   if (!failure_.ok()) return record->done(failure_, {});
   RecordPieces::Piece piece = record->pieces->next();
+  for (; record->freed < record->pieces->parts_taken(); ++record->freed) {
+    record->held->shrink(record->image[record->freed].capacity());
+    std::string().swap(record->image[record->freed]);
+  }
   ++record->in_flight;
   ++in_flight_;
   const uint64_t bytes = piece.extent.bytes();
   in_flight_bytes_ += bytes;
-  writer_->write(piece.extent.offset(), std::move(piece.data),
-                 [this, record, bytes](const Status& status) {
-                   --in_flight_;
-                   in_flight_bytes_ -= bytes;
-                   written(status);
-                   if (--record->in_flight == 0 && record->pieces->done()) name_large(record);
-                 });
+  files_.data_writer->write(piece.extent.offset(), std::move(piece.data),
+                            [this, record, bytes](const Status& status) {
+                              --in_flight_;
+                              in_flight_bytes_ -= bytes;
+                              written(status);
+                              if (--record->in_flight == 0 && record->pieces->done())
+                                name_large(record);
+                            });
   if (record->pieces->done()) return;
-  paced_.push_back([this, record] { write_piece(record); });
-  pace();
+  pace([this, record] { write_piece(record); });
 }
 
 void DataStore::name_large(const std::shared_ptr<LargeRecord>& record) {
-  when_open([this, record] {
+  space_.when_open([this, record] {
     std::vector<RecordRef> refs;
     if (failure_.ok()) {
-      refs.push_back(make_ref(record->extent.offset()));
-      segments_.set_live(add_segment(record->owner, record->segment, record->extent, true),
-                         refs.front());
+      refs.push_back(add_single(record->owner, record->segment, record->extent));
       if (record->old != 0) segments_.kill(record->old);
     }
     post([this, record, refs] { record->done(failure_, refs); });

@@ -1,17 +1,9 @@
-// How a DiskEngine reads its log: see disk_engine.h.
-#include <algorithm>
-#include <deque>
-#include <memory>
-#include <utility>
+// See fetcher.h.
+#include "engine/disk/log/fetcher.h"
 
-#include "base/assert.h"
-#include "engine/disk/disk_engine.h"
 #include "engine/log_group.h"
 
-namespace holdfast {
-
-using namespace disk;
-
+namespace holdfast::disk {
 namespace {
 
 Status not_kept() { return Status::not_found("the log does not hold these entries"); }
@@ -42,79 +34,41 @@ Result<std::string> join_pieces(std::deque<Result<std::string>> pieces) {
 
 }  // namespace
 
-// --- where an entry is ---
-
-Seq DiskEngine::first_logged(ShardId shard) const {
-  if (const auto found = retired_.find(shard); found != retired_.end()) {
-    const Retired& log = found->second;
-    return log.moved.empty() ? log.in_ring.first() : log.moved.front().entries.first;
-  }
-  const auto found = logs_.find(shard);
-  return found == logs_.end() ? 0 : found->second.first();
-}
-
-Seq DiskEngine::last_logged(ShardId shard) const {
-  const auto log = logs_.find(shard);
-  if (log != logs_.end() && log->second.last() != 0) return log->second.last();
-  const auto found = retired_.find(shard);
-  if (found == retired_.end()) return 0;
-  const Retired& old = found->second;
-  return old.in_ring.last() != 0 ? old.in_ring.last() : old.moved.back().entries.last;
-}
-
-bool DiskEngine::holds(ShardId shard, Seq from, Seq to) const {
-  return from != 0 && from <= to && from >= first_logged(shard) && to <= last_logged(shard);
-}
-
-// Null if the entry is not in the ring.
-const ShardLog* DiskEngine::log_with(ShardId shard, Seq seq) const {
-  const auto has_it = [seq](const ShardLog& log) {
-    return seq >= log.first() && seq <= log.last();
-  };
-  const auto log = logs_.find(shard);
-  if (log != logs_.end() && has_it(log->second)) return &log->second;
-  const auto old = retired_.find(shard);
-  return old != retired_.end() && has_it(old->second.in_ring) ? &old->second.in_ring : nullptr;
-}
-
-const DiskEngine::MovedGroup* DiskEngine::moved_with(ShardId shard, Seq seq) const {
-  const auto old = retired_.find(shard);
-  if (old == retired_.end()) return nullptr;
-  const std::deque<MovedGroup>& moved = old->second.moved;
-  const auto found = std::ranges::partition_point(
-      moved, [seq](const MovedGroup& group) { return group.entries.last < seq; });
-  return found != moved.end() && found->entries.first <= seq ? &*found : nullptr;
+bool LogFetcher::holds(ShardId shard, Seq from, Seq to) const {
+  return from != 0 && from <= to && from >= logs_.first(shard) && to <= logs_.last(shard);
 }
 
 // --- waiting for it ---
 
-Status DiskEngine::read_log(ShardId shard, Seq from, Seq to, const EntryVisitor& visit) {
+Status LogFetcher::read_log(ShardId shard, Seq from, Seq to, const Engine::EntryVisitor& visit) {
   if (!holds(shard, from, to)) return not_kept();
-  reader_->forget();
+  reader_.set_ring(appender_.wal().identity().ring_blocks);
+  reader_.forget();
   Status status;
   for (bool more = true; more && from <= to && status.ok();) {
-    const MovedGroup* moved = moved_with(shard, from);
+    const MovedGroup* moved = logs_.moved_with(shard, from);
     const LoggedGroup& group =
-        moved != nullptr ? moved->entries : *log_with(shard, from)->at_or_above(from);
+        moved != nullptr ? moved->entries : *logs_.log_with(shard, from)->at_or_above(from);
     const auto wanted = [&](Seq seq, std::string_view entry) {
       return seq < from || (seq <= group.last && (more = seq <= to && visit(seq, entry)));
     };
     if (moved == nullptr) {
       status = visit_group(group, from, wanted);
     } else {
-      const Result<std::string> bytes = data_->read_spilled(moved->place);
+      const Result<std::string> bytes = overflow_.read(moved->place);
       status =
           bytes.ok() ? split_group(group.first, group.last, bytes.value(), wanted) : bytes.status();
     }
     from = group.last + 1;
   }
-  reader_->forget();
-  return with_place(status);
+  reader_.forget();
+  return files_.with_place(status);
 }
 
 // A large group stays in memory for a second, because its reader may come back for each piece of
 // it. Earlier releases wrote groups of any size.
-Status DiskEngine::visit_group(const LoggedGroup& group, Seq from, const EntryVisitor& visit) {
+Status LogFetcher::visit_group(const LoggedGroup& group, Seq from,
+                               const Engine::EntryVisitor& visit) {
   constexpr uint64_t kLargeBytes = 1 << 20;
   if (!group.placed()) {
     return split_group(group.first, group.written_last, *group.in_memory.together(),
@@ -123,7 +77,9 @@ Status DiskEngine::visit_group(const LoggedGroup& group, Seq from, const EntryVi
   std::shared_ptr<ReadGroup> read = large_group_;
   if (read == nullptr || read->at.batch.block != group.at.batch.block ||
       read->at.offset != group.at.offset) {
-    Result<std::string> bytes = read_group(group);
+    WalRecord record;
+    if (Status status = reader_.read(group.at, &record); !status.ok()) return status;
+    Result<std::string> bytes = overflow_.read(record);
     if (!bytes.ok()) return bytes.status();
     read = std::make_shared<ReadGroup>(ReadGroup{group.at, std::move(bytes.value()), group.first});
     if (read->bytes.size() > kLargeBytes) large_group_ = read;
@@ -144,22 +100,12 @@ Status DiskEngine::visit_group(const LoggedGroup& group, Seq from, const EntryVi
                      });
 }
 
-Result<std::string> DiskEngine::read_group(const LoggedGroup& group) {
-  WalRecord record;
-  if (Status status = reader_->read(group.at, &record); !status.ok()) return status;
-  if (record.type == WalRecordType::kGroup) return std::string(record.payload);
-  if (record.type != WalRecordType::kSpilled) return data_->read_logged(record.payload);
-  SpilledGroup where;
-  if (decode_spilled(record.payload, &where)) return data_->read_spilled(where);
-  return Status::corrupt("the place of a large group cannot be decoded");
-}
-
 // --- not waiting ---
 
 // Nothing that a group of the log names is written again before the log forgets the group. So a
 // group that is still there, in the same place, when the read is done was there all the time.
-const LoggedGroup* DiskEngine::still_logged(const LogFetch& fetch) const {
-  const ShardLog* log = log_with(fetch.shard, fetch.from);
+const LoggedGroup* LogFetcher::still_logged(const LogFetch& fetch) const {
+  const ShardLog* log = logs_.log_with(fetch.shard, fetch.from);
   if (log == nullptr) return nullptr;
   const LoggedGroup& group = *log->at_or_above(fetch.from);
   const bool same = group.placed() && group.at.batch.block == fetch.at.batch.block &&
@@ -167,20 +113,27 @@ const LoggedGroup* DiskEngine::still_logged(const LogFetch& fetch) const {
   return same ? &group : nullptr;
 }
 
-Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
-                          const LogRead& done) {
+Seq LogFetcher::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
+                          const Engine::LogRead& done) {
   if (!holds(shard, from, to)) {
     done(not_kept());
     return 0;
   }
-  if (const MovedGroup* moved = moved_with(shard, from)) {
+  if (const MovedGroup* moved = logs_.moved_with(shard, from)) {
     const Seq last = std::min(to, moved->entries.last);
     fetch_moved(*moved, {shard, from, last, {}, 0, done});
     return last;
   }
-  const ShardLog& log = *log_with(shard, from);
+  const ShardLog& log = *logs_.log_with(shard, from);
   const auto first = log.at_or_above(from);
-  if (!first->placed()) return Engine::fetch_log(shard, from, to, max_bytes, done);
+  if (!first->placed()) {
+    std::string entries;
+    const Status status = read_log(shard, from, to, [&](Seq, std::string_view entry) {
+      return entries.append(entry).size() < max_bytes;
+    });
+    done(status.ok() ? Result<std::string>(std::move(entries)) : status);
+    return 0;
+  }
   const uint64_t block = first->at.first_block();
   const uint64_t most = block + blocks_for(max_bytes);
   uint64_t end = first->at.end_block();
@@ -195,48 +148,49 @@ Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
   }
   last = std::min(last, to);
   LogFetch fetch{shard, from, last, first->at, end, done};
-  wal_->read(block, end - block,
-             [this, fetch = std::move(fetch)](const Status& status, AlignedBuffer blocks) {
-               if (still_logged(fetch) == nullptr) return fetch_again(fetch);
-               if (!status.ok()) return fetch.done(with_place(status));
-               WalReader reader(reader_->identity(), fetch.at.first_block(), std::move(blocks));
-               take_fetched(fetch, &reader);
-             });
+  appender_.wal().read(
+      block, end - block,
+      [this, fetch = std::move(fetch)](const Status& status, AlignedBuffer blocks) {
+        if (still_logged(fetch) == nullptr) return fetch_again(fetch);
+        if (!status.ok()) return fetch.done(files_.with_place(status));
+        WalReader reader(appender_.wal().identity(), fetch.at.first_block(), std::move(blocks));
+        take_fetched(fetch, &reader);
+      });
   return last;
 }
 
 // The entries are not where they were read. They still exist if they were moved or carried forward.
-void DiskEngine::fetch_again(const LogFetch& fetch) {
-  const ShardLog* log = log_with(fetch.shard, fetch.from);
+void LogFetcher::fetch_again(const LogFetch& fetch) {
+  const ShardLog* log = logs_.log_with(fetch.shard, fetch.from);
   const bool exist = log != nullptr ? log->at_or_above(fetch.from)->carried
-                                    : moved_with(fetch.shard, fetch.from) != nullptr;
+                                    : logs_.moved_with(fetch.shard, fetch.from) != nullptr;
   if (!exist) return fetch.done(not_kept());
   fetch_log(fetch.shard, fetch.from, fetch.to, 1, fetch.done);
 }
 
-void DiskEngine::fetch_moved(const MovedGroup& group, const LogFetch& fetch) {
+void LogFetcher::fetch_moved(const MovedGroup& group, const LogFetch& fetch) {
   const auto was_read = [this, fetch, extent = group.place.extent](const Result<std::string>& all) {
-    const MovedGroup* same = moved_with(fetch.shard, fetch.from);
+    const MovedGroup* same = logs_.moved_with(fetch.shard, fetch.from);
     if (same == nullptr || same->place.extent != extent) return fetch.done(not_kept());
     fetch.done(entries_of(same->entries, all, fetch));
   };
-  data_->fetch_spilled(group.place, was_read);
+  overflow_.fetch(group.place, was_read);
 }
 
-Result<std::string> DiskEngine::entries_of(const LoggedGroup& group,
+Result<std::string> LogFetcher::entries_of(const LoggedGroup& group,
                                            const Result<std::string>& bytes,
                                            const LogFetch& fetch) const {
   std::string entries;
   const Status status = bytes.ok()
                             ? append_entries(group, bytes.value(), fetch.from, fetch.to, &entries)
                             : bytes.status();
-  if (!status.ok()) return with_place(status);
+  if (!status.ok()) return files_.with_place(status);
   return entries;
 }
 
 // Gives all groups that the reader has in whole, so that no block of the ring is read in vain. What
 // they have in the data file is read side by side.
-void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
+void LogFetcher::take_fetched(const LogFetch& fetch, WalReader* reader) {
   struct Gathered {
     LogFetch fetch;
     LogFetch last;  // It names the last entry that was taken, and the place of its group.
@@ -251,7 +205,7 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
     const LogFetch& asked = all->fetch;
     if (still_logged(asked) == nullptr) return fetch_again(asked);
     if (still_logged(all->last) == nullptr) {
-      const Seq kept = std::min(asked.to, last_logged(asked.shard));
+      const Seq kept = std::min(asked.to, logs_.last(asked.shard));
       fetch_log(asked.shard, asked.from, kept, 1, asked.done);
       return;
     }
@@ -262,7 +216,7 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
   const auto end_run = [&] {
     if (!run.empty()) all->pieces.emplace_back(std::exchange(run, {}));
   };
-  const ShardLog& log = *log_with(fetch.shard, fetch.from);
+  const ShardLog& log = *logs_.log_with(fetch.shard, fetch.from);
   Status status;
   for (auto group = log.at_or_above(fetch.from); group != log.groups().end(); ++group) {
     if (!group->placed() || group->first > fetch.to || group->at.end_block() > fetch.end) break;
@@ -287,26 +241,18 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
     fetch_large({fetch.shard, from, fetch.to, group->at, fetch.end, keep}, record);
   }
   end_run();
-  if (!status.ok()) all->pieces.emplace_back(with_place(status));
+  if (!status.ok()) all->pieces.emplace_back(files_.with_place(status));
   HF_ASSERT(!all->pieces.empty());
   arrived();
 }
 
 // Fetches one group that is in the data file, or has values there.
-void DiskEngine::fetch_large(const LogFetch& fetch, const WalRecord& record) {
-  const LogRead done = [this, fetch](const Result<std::string>& bytes) {
+void LogFetcher::fetch_large(const LogFetch& fetch, const WalRecord& record) {
+  overflow_.fetch(record, [this, fetch](const Result<std::string>& bytes) {
     const LoggedGroup* group = still_logged(fetch);
     if (group == nullptr) return fetch.done(not_kept());
     fetch.done(entries_of(*group, bytes, fetch));
-  };
-  if (record.type == WalRecordType::kLarge) {
-    return data_->fetch_logged(std::string(record.payload), done);
-  }
-  SpilledGroup where;
-  if (!decode_spilled(record.payload, &where)) {
-    return done(Status::corrupt("the place of a large group cannot be decoded"));
-  }
-  data_->fetch_spilled(where, done);
+  });
 }
 
-}  // namespace holdfast
+}  // namespace holdfast::disk

@@ -1,18 +1,11 @@
 // See data_store.h.
-#include "engine/disk/data_store.h"
+#include "engine/disk/data/data_store.h"
 
-#include <algorithm>
-#include <bit>
-#include <utility>
-
-#include "base/assert.h"
 #include "base/log.h"
-#include "base/mutant.h"
 
 namespace holdfast::disk {
 namespace {
 
-constexpr uint64_t kLargeRootBlocks = (1 << 20) / kBlock;
 constexpr uint32_t kRootVersion = 1;
 constexpr uint64_t kReadBlocks = kSegmentBlocks;
 constexpr uint64_t kSmallestSegment = 32;  // blocks, when there is no run for a whole one
@@ -46,6 +39,17 @@ Status whole_root(const CheckpointPointer& pointer, const AlignedBuffer& bytes) 
   return Status::corrupt(root_name(pointer) + " is damaged");
 }
 
+Status read_root(File& file, uint64_t blocks, const CheckpointPointer& pointer, ShardMetas* metas,
+                 std::vector<Segment>* segments) {
+  if (pointer.root_bytes > pointer.root.bytes() || pointer.root.end() > blocks) {
+    return Status::corrupt(root_name(pointer) + " lies outside of the data file");
+  }
+  AlignedBuffer bytes(pointer.root.bytes());
+  Status status = file.read_at(pointer.root.offset(), bytes.span());
+  if (status.ok()) status = whole_root(pointer, bytes);
+  return status.ok() ? decode_root({bytes.data(), pointer.root_bytes}, metas, segments) : status;
+}
+
 }  // namespace
 
 struct DataStore::Slice {
@@ -64,59 +68,30 @@ struct DataStore::Slice {
   Engine::RecordsDone done;
 };
 
-struct DataStore::RootWork {
-  CheckpointPointer pointer;
-  ShardMetas metas;
-  RootDone done;
-  std::vector<uint64_t> changed;  // segments, by block, whose pages are still to be written
-  bool issued = false;
-  std::optional<HeldMemory> root_memory;  // while the root is on its way to the device
-};
-
-DataStore::DataStore(Reactor& reactor, File& file, const StoreUuid& uuid, uint64_t grow_bytes)
-    : reactor_(reactor), file_(file), uuid_(uuid), grow_blocks_(blocks_for(grow_bytes)) {}
-
-DataStore::~DataStore() {
-  reactor_.cancel(retry_timer_);
-  reactor_.cancel(shrink_timer_);
-}
-
 // --- opening ---
 
-Result<std::string> DataStore::read_root(const CheckpointPointer& pointer) {
-  if (pointer.root_bytes > pointer.root.bytes() || pointer.root.end() > extents_.blocks()) {
-    return Status::corrupt(root_name(pointer) + " lies outside of the data file");
-  }
-  AlignedBuffer bytes(pointer.root.bytes());
-  Status status = file_.read_at(pointer.root.offset(), bytes.span());
-  if (status.ok()) status = whole_root(pointer, bytes);
-  if (!status.ok()) return status;
-  return std::string(bytes.data(), pointer.root_bytes);
-}
-
 void DataStore::check_root(const CheckpointPointer& pointer, Done done) {
-  writer_->read(pointer.root.offset(), pointer.root.bytes(),
-                [pointer, done = std::move(done)](const Status& read, const AlignedBuffer& bytes) {
-                  done(read.ok() ? whole_root(pointer, bytes) : read);
-                });
+  files_.data_writer->read(
+      pointer.root.offset(), pointer.root.bytes(),
+      [pointer, done = std::move(done)](const Status& read, const AlignedBuffer& bytes) {
+        done(read.ok() ? whole_root(pointer, bytes) : read);
+      });
 }
 
 Status DataStore::load(const CheckpointPointer& current, const CheckpointPointer& older,
                        ShardMetas* metas) {
-  const Result<uint64_t> size = file_.size();
+  const Result<uint64_t> size = files_.data->size();
   if (!size.ok()) return size.status();
   if (size.value() < kRegionOffset) return Status::corrupt("the data file is cut short");
-  extents_ = Extents((size.value() - kRegionOffset) / kBlock);
+  const uint64_t blocks = (size.value() - kRegionOffset) / kBlock;
+  space_.extents() = Extents(blocks);
   if (current.id == 0) return {};
-  Result<std::string> root = read_root(current);
-  if (!root.ok()) return root.status();
   std::vector<Segment> segments;
-  if (Status status = decode_root(root.value(), metas, &segments); !status.ok()) return status;
-  root_ = current.root;
-  if (Status status = extents_.take(root_); !status.ok()) return status;
-  if (Status status = load_segments(std::move(segments)); !status.ok()) return status;
-  if (older.id != 0) keep_older(older);
-  return {};
+  Status status = read_root(*files_.data, blocks, current, metas, &segments);
+  if (status.ok()) status = space_.take_root(current.root);
+  if (status.ok()) status = load_segments(std::move(segments));
+  if (status.ok() && older.id != 0) keep_older(older);
+  return status;
 }
 
 // Pages lie next to each other, so they are read in runs.
@@ -126,8 +101,8 @@ Status DataStore::load_segments(std::vector<Segment> segments) {
   AlignedBuffer pages(kReadBlocks * kBlock);
   uint64_t from = 0, to = 0;  // blocks in `pages`
   for (Segment& segment : segments) {
-    Status taken = extents_.take(segment.extent);
-    if (taken.ok()) taken = extents_.take(segment.page);
+    Status taken = space_.extents().take(segment.extent);
+    if (taken.ok()) taken = space_.extents().take(segment.page);
     if (!taken.ok()) {
       return Status::corrupt("segment " + std::to_string(segment.id) + ": " + taken.message());
     }
@@ -137,9 +112,9 @@ Status DataStore::load_segments(std::vector<Segment> segments) {
     }
     if (segment.page.block >= to) {
       from = segment.page.block;
-      to = std::min(from + kReadBlocks, extents_.blocks());
+      to = std::min(from + kReadBlocks, space_.extents().blocks());
       const Status status =
-          file_.read_at(segment.page.offset(), pages.span().first((to - from) * kBlock));
+          files_.data->read_at(segment.page.offset(), pages.span().first((to - from) * kBlock));
       if (!status.ok()) return status;
     }
     const auto page = pages.span().subspan((segment.page.block - from) * kBlock, kBlock);
@@ -156,179 +131,24 @@ Status DataStore::load_segments(std::vector<Segment> segments) {
 // If the newest superblock is lost before the next one is written, the older one must still find
 // everything (D6). Should its root be damaged, it could not be used anyway.
 void DataStore::keep_older(const CheckpointPointer& older) {
-  Result<std::string> root = read_root(older);
-  std::vector<Extent> named = {older.root};
   ShardMetas metas;
   std::vector<Segment> segments;
-  const Status whole = root.ok() ? decode_root(root.value(), &metas, &segments) : root.status();
+  const Status whole = read_root(*files_.data, space_.extents().blocks(), older, &metas, &segments);
   if (!whole.ok()) {
     log_warning("the checkpoint before the last one is damaged; the last one is whole",
                 {{"reason", whole.message()}});
   }
+  space_.keep_for_older(older.root);
   for (const Segment& segment : segments) {
-    named.push_back(segment.extent);
-    named.push_back(segment.page);
-  }
-  for (const Extent& extent : named) {
-    if (extent.count > 0 && extents_.take(extent).ok()) waiting_.push_back(extent);
+    space_.keep_for_older(segment.extent);
+    space_.keep_for_older(segment.page);
   }
 }
 
-void DataStore::start(BlockWriter& writer, uint64_t generation) {
-  writer_ = &writer;
-  next_segment_ = generation << 32;
-  on_device_below_ = next_segment_;
-  const Result<uint64_t> hole = file_.first_hole(0);
-  if (hole.ok() && hole.value() < kRegionOffset + extents_.blocks() * kBlock) {
-    // The file was copied, and give_back() looks whether what is free has room.
-    std::vector<Extent> free;
-    for (uint64_t blocks = kSegmentBlocks; blocks > 0; blocks /= 2) {
-      while (const auto extent = extents_.allocate(blocks)) free.push_back(*extent);
-    }
-    for (const Extent& extent : free) give_back(extent);
-  }
-  keep_room_for_root();
-  keep_reserve();
+void DataStore::start(uint64_t generation) {
+  on_device_below_ = next_segment_ = generation << 32;
+  space_.start();
   find_sparse();
-  watch_room();
-}
-
-void DataStore::post(Task task) { reactor_.post(lifetime_.guard(std::move(task))); }
-
-// --- space ---
-
-void DataStore::when_space(std::function<bool()> attempt) {
-  if (attempts_.empty() && attempt()) return;
-  attempts_.push_back(std::move(attempt));
-  retry_later();
-}
-
-void DataStore::when_open(std::function<bool()> attempt) {
-  writes_.push_back(std::move(attempt));
-  if (writes_.size() == 1) go_on();
-}
-
-void DataStore::go_on() {
-  while (!writes_.empty() && (!ending_ || !failure_.ok())) {
-    if (!writes_.front()()) return retry_later();
-    writes_.pop_front();
-  }
-}
-
-void DataStore::retry_later() {
-  if (retry_timer_ == 0) retry_timer_ = reactor_.run_after(kRetryMs, [this] { retry_space(); });
-}
-
-void DataStore::retry_space() {
-  retry_timer_ = 0;
-  too_many_blocks_ = UINT64_MAX;
-  while (!attempts_.empty() && attempts_.front()()) attempts_.pop_front();
-  if (!attempts_.empty()) retry_later();
-  go_on();
-  if (!ending_) keep_room_for_root();
-  keep_reserve();
-  try_checkpoint_ = out_of_space_;
-}
-
-// Every checkpoint leaves the root before it behind; more than that is room to be had.
-bool DataStore::wants_checkpoint(bool deleted) const {
-  return try_checkpoint_ && out_of_space_ && (deleted || waiting_.size() > 1);
-}
-
-std::optional<Extent> DataStore::allocate(uint64_t blocks) {
-  std::optional<Extent> extent = extents_.allocate(blocks);
-  if (!extent && grow(blocks)) extent = extents_.allocate(blocks);
-  keep_reserve();
-  return extent;
-}
-
-// The larger the file, the larger the steps; but any step that suffices, when space is short. What
-// was refused is not asked for again for a while: a full file system takes milliseconds to refuse.
-bool DataStore::grow(uint64_t blocks) {
-  uint64_t step = std::max({blocks, reserve(), extents_.blocks() / 16});
-  while (true) {
-    const uint64_t grown = extents_.blocks() + step;
-    if (step < too_many_blocks_ && file_.reserve(kRegionOffset + grown * kBlock).ok()) {
-      extents_.grow(grown);
-      return true;
-    }
-    too_many_blocks_ = std::min(too_many_blocks_, step);
-    retry_later();
-    if (step == blocks) return false;
-    step = std::max(blocks, step / 2);
-  }
-}
-
-void DataStore::owes(uint64_t bytes) {
-  const uint64_t before = std::exchange(owed_blocks_, blocks_for(bytes));
-  if (owed_blocks_ < before && std::exchange(forget_paid_, false)) paid_blocks_ = written_blocks_;
-  if (!out_of_space_) keep_reserve();
-}
-
-// Some room is always kept, for the checkpoints that make deleted keys' room free again. They must
-// first write what was accepted before the device was full.
-void DataStore::keep_reserve() {
-  const bool was = out_of_space_;
-  const uint64_t wanted = wanted_free(), free = extents_.free_blocks();
-  const bool lacks = free < wanted && !grow(wanted - free);
-  if (lacks && break_pins()) return keep_reserve();
-  out_of_space_ = lacks;
-  least_free_ = std::min(least_free_, free);
-  if (out_of_space_ && !was) {
-    log_warning("the device is full: commands that add data are refused until there is room",
-                {{"free_mb", extents_.free_blocks() * kBlock >> 20}});
-  }
-  if (!out_of_space_ && was) log_info("the device has room again", {});
-  if (out_of_space_) retry_later();
-}
-
-// A root lies in one piece, and records would break up the free room until no piece is large
-// enough.
-void DataStore::keep_room_for_root() {
-  if (root_.count < kLargeRootBlocks || next_root_.count > 0) return;
-  next_root_ = allocate(root_.count).value_or(Extent());
-}
-
-// A small store needs less for its checkpoints, and should be small.
-uint64_t DataStore::reserve() const {
-  return std::clamp(extents_.blocks() / 16, grow_blocks_ / 4, grow_blocks_);
-}
-
-// A root can have megabytes of stored replies, and the next one is written beside it.
-uint64_t DataStore::wanted_free() const {
-  const uint64_t for_root = next_root_.count > 0 ? 0 : root_.count;
-  return reserve() + for_root + owed_blocks_ - std::min(owed_blocks_, paid_blocks_);
-}
-
-void DataStore::watch_room() {
-  if (shrink_timer_ != 0) return;
-  least_free_ = extents_.free_blocks();
-  if (least_free_ >= 2 * wanted_free()) shrink_after(kShrinkMs, reserve());
-}
-
-void DataStore::shrink_after(int64_t ms, uint64_t least_blocks) {
-  shrink_timer_ = reactor_.run_after(ms, [this, least_blocks] {
-    shrink_timer_ = 0;
-    shrink(least_blocks);
-  });
-}
-
-// What nothing has used since the last look goes, as far as it lies at the end. It goes in small
-// steps, because a file system that discards what it frees takes about a millisecond for each MB.
-void DataStore::shrink(uint64_t least_blocks) {
-  constexpr uint64_t kStepBlocks = (4 << 20) / kBlock;
-  constexpr int64_t kPauseMs = 20;
-  const uint64_t kept = wanted_free();
-  const uint64_t unused = least_free_ > kept ? least_free_ - kept : 0;
-  const uint64_t spare = std::min(unused, extents_.free_at_end());
-  const uint64_t step = std::min(spare, kStepBlocks);
-  const uint64_t blocks = extents_.blocks() - step;
-  const bool cut = spare >= least_blocks && failure_.ok() &&
-                   file_.truncate(kRegionOffset + blocks * kBlock).ok();
-  if (!cut) return watch_room();
-  extents_.cut(blocks);
-  least_free_ -= step;
-  shrink_after(kPauseMs, 1);
 }
 
 // --- writing records ---
@@ -349,7 +169,7 @@ void DataStore::write(ShardId shard, const std::vector<RecordWrite>& writes, con
     const size_t at = slice->bytes.size();
     const LoggedRecord* logged = write.logged == 0 ? nullptr : find(write);
     if (logged != nullptr) {
-      const bool fresh = shared_.insert(logged->extent.block).second;
+      const bool fresh = space_.share(logged->extent);
       HF_ASSERT(fresh);
     } else if (!write.erase) {
       encode_record_at({shard, write.key.db, write.key.slot}, write.key.key, write.image,
@@ -362,12 +182,11 @@ void DataStore::write(ShardId shard, const std::vector<RecordWrite>& writes, con
                              slice->bytes.size() - at,
                              logged == nullptr ? std::nullopt : std::optional(*logged)});
   }
-  when_open([this, slice] {
+  space_.when_open([this, slice] {
     const bool waits = failure_.ok() && !place(*slice);
     half_placed_ = waits && slice->together ? slice : nullptr;
     if (waits) return false;
-    paced_.push_back([this, slice] { slice->done(failure_, slice->refs); });
-    pace();
+    pace([this, slice] { slice->done(failure_, slice->refs); });
     return true;
   });
 }
@@ -378,7 +197,7 @@ bool DataStore::place(Slice& slice) {
     RecordRef ref = 0;
     const auto encoded = std::string_view(slice.bytes).substr(write.at, write.size);
     if (write.logged) {
-      ref = take_record(write.owner, *write.logged);
+      ref = add_single(write.owner, write.logged->segment, write.logged->extent);
     } else if (!write.erase && !place_record(write.owner, encoded, &ref)) {
       return false;
     }
@@ -410,18 +229,25 @@ Segment& DataStore::add_segment(const Owner& owner, uint64_t id, const Extent& e
   return segments_.add(std::move(segment));
 }
 
+// Names a record that is on the device already, by a segment of its own.
+RecordRef DataStore::add_single(const Owner& owner, uint64_t id, const Extent& extent) {
+  const RecordRef ref = make_ref(extent.offset());
+  segments_.set_live(add_segment(owner, id, extent, true), ref);
+  return ref;
+}
+
 bool DataStore::place_record(const Owner& owner, std::string_view encoded, RecordRef* ref) {
   const auto put = [&](Segment& segment, Builder& builder) {
     const uint64_t offset = segment.extent.offset() + builder.used;
     char* out = builder.buffer.data() + builder.used;
     std::memcpy(out, encoded.data(), encoded.size());
-    seal_record({out, encoded.size()}, record_seed(uuid_, segment.id, offset));
+    seal_record({out, encoded.size()}, record_seed(files_.uuid, segment.id, offset));
     *ref = make_ref(offset);
     segments_.set_live(segment, *ref);
     builder.used = round_up(builder.used + encoded.size(), kRecordUnit);
   };
   if (encoded.size() > kMaxSmall) {
-    const auto extent = allocate(blocks_for(encoded.size()));
+    const auto extent = space_.allocate(blocks_for(encoded.size()));
     if (!extent) return false;
     Builder builder{extent->block, AlignedBuffer::uninitialized(extent->bytes()), 0};
     put(add_segment(owner, next_segment_++, *extent, true), builder);
@@ -436,8 +262,8 @@ bool DataStore::place_record(const Owner& owner, std::string_view encoded, Recor
     at = builders_.end();
   }
   if (at == builders_.end()) {
-    auto extent = allocate(kSegmentBlocks);
-    if (!extent) extent = allocate(kSmallestSegment);
+    auto extent = space_.allocate(kSegmentBlocks);
+    if (!extent) extent = space_.allocate(kSmallestSegment);
     if (!extent) return false;
     add_segment(owner, next_segment_++, *extent, false);
     at = builders_.emplace(owner, Builder{extent->block, AlignedBuffer(extent->bytes()), 0}).first;
@@ -453,7 +279,7 @@ void DataStore::seal(Builder builder) {
   const uint64_t used = blocks_for(builder.used);
   if (used < extent.count) {
     HF_ASSERT(used > 0);
-    extents_.release({extent.block + used, extent.count - used});
+    space_.extents().release({extent.block + used, extent.count - used});
     segments_.shrink(segment, used);
     AlignedBuffer part(used * kBlock);
     std::memcpy(part.data(), builder.buffer.data(), part.size());
@@ -468,7 +294,7 @@ void DataStore::seal_all() {
 }
 
 void DataStore::drop_database(ShardId shard, DbId db) {
-  when_open([this, shard, db] {
+  space_.when_open([this, shard, db] {
     builders_.erase({shard, db});
     segments_.drop_database(shard, db);
     return true;
@@ -476,7 +302,7 @@ void DataStore::drop_database(ShardId shard, DbId db) {
 }
 
 void DataStore::replace_records(ShardId shard) {
-  when_open([this, shard] {
+  space_.when_open([this, shard] {
     if (failure_.ok()) seal_all();
     for (const Extent& extent : segments_.replace(shard)) unnamed_.push_back(extent);
     free_unnamed();
@@ -487,42 +313,31 @@ void DataStore::replace_records(ShardId shard) {
 void DataStore::free_unnamed() {
   if (in_flight_ > 0) return;
   for (const Extent& extent : std::exchange(unnamed_, {})) {
-    if (extent.count > 0) give_back(extent);
+    if (extent.count > 0) space_.give_back(extent);
   }
 }
 
 void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
   const uint64_t bytes = data.size();
-  if (!cleans_) {
-    written_blocks_ += extent.count;
-    paid_blocks_ += extent.count;
-  }
+  if (!cleans_) space_.pay(extent.count);
   ++in_flight_;
   in_flight_bytes_ += bytes;
   being_written_[extent.block];
-  writer_->write(extent.offset(), std::move(data), [this, extent, bytes](const Status& status) {
-    --in_flight_;
-    in_flight_bytes_ -= bytes;
-    if (auto waiting = being_written_.extract(extent.block)) {
-      for (Fetch& fetch : waiting.mapped()) read_alone(std::move(fetch));
-    }
-    written(status);
-  });
-}
-
-// A checkpoint neither waits for what is logged beside it nor is slowed by it.
-void DataStore::write_for_log(const Extent& extent, AlignedBuffer data, Done done) {
-  writer_->write(extent.offset(), std::move(data),
-                 [this, done = std::move(done)](const Status& status) {
-                   if (!status.ok()) written(status);
-                   done(status);
-                 });
+  files_.data_writer->write(extent.offset(), std::move(data),
+                            [this, extent, bytes](const Status& status) {
+                              --in_flight_;
+                              in_flight_bytes_ -= bytes;
+                              if (auto waiting = being_written_.extract(extent.block)) {
+                                for (const Task& task : waiting.mapped()) task();
+                              }
+                              written(status);
+                            });
 }
 
 void DataStore::written(const Status& status) {
   if (!status.ok() && failure_.ok()) {
     failure_ = status;
-    post([this] { retry_space(); });  // what waits is told
+    space_.fail();
   }
   free_unnamed();
   pace();
@@ -533,18 +348,47 @@ void DataStore::written(const Status& status) {
 }
 
 // A checkpoint goes on as fast as the device takes what it writes.
-void DataStore::pace() {
+void DataStore::pace(Task next) {
+  if (next) paced_.push_back(std::move(next));
   while (!paced_.empty() && (in_flight_bytes_ <= kInFlightBytes || !failure_.ok())) {
     post(std::move(paced_.front()));
     paced_.pop_front();
   }
 }
 
+// --- for readers ---
+
+std::span<char> DataStore::gathered(const Segment& segment) {
+  const auto at = builders_.find({segment.shard, segment.db});
+  const bool is_it = at != builders_.end() && at->second.block == segment.extent.block;
+  return is_it ? at->second.buffer.span() : std::span<char>();
+}
+
+void DataStore::when_written(const Segment& segment, Task task) {
+  const auto write = being_written_.find(segment.extent.block);
+  if (write == being_written_.end()) return task();
+  write->second.push_back(std::move(task));
+}
+
+Status DataStore::flush() {
+  if (files_.data_writer == nullptr) return {};
+  seal_all();
+  files_.data_writer->drain();
+  return failure_;
+}
+
+void DataStore::read_blocks(const Segment& segment, const Extent& part, BlocksRead done) {
+  files_.data_writer->read(part.offset(), part.bytes(),
+                           [this, first = segment.extent.block, id = segment.id,
+                            done = std::move(done)](const Status& status, AlignedBuffer blocks) {
+                             done(segments_.find(first, id), status, std::move(blocks));
+                           });
+}
+
 // --- ending a checkpoint ---
 
 void DataStore::write_root(uint64_t id, ShardId shard, const ShardMetas& metas, RootDone done) {
-  HF_ASSERT(!ending_);
-  ending_ = true;
+  space_.begin_root();
   if (half_placed_ != nullptr && !mutant(Mutant::kNameHalfPlacedSlice)) begin_anew(*half_placed_);
   to_clean_.erase(shard);
   seal_all();
@@ -554,24 +398,24 @@ void DataStore::write_root(uint64_t id, ShardId shard, const ShardMetas& metas, 
   root_work_->pointer.id = id;
   root_work_->metas = metas;
   root_work_->done = std::move(done);
-  dropped_ = segments_.take_dropped();
+  for (const Extent& extent : segments_.take_dropped()) space_.drop(extent);
   for (auto& [block, segment] : segments_.all()) {
     if (segment.changed && !segment.single) root_work_->changed.push_back(block);
     if (segment.single) segment.changed = false;  // it has no page
   }
-  when_space([this] { return write_pages(); });
+  space_.when_space([this] { return write_pages(); });
 }
 
 // A turn's share of the pages, then another turn.
 bool DataStore::write_pages() {
   if (root_work_ == nullptr) return true;  // it failed meanwhile
   if (root_work_->changed.empty()) {
-    when_space([this] { return write_root_blocks(); });
+    space_.when_space([this] { return write_root_blocks(); });
     return true;
   }
   auto& changed = root_work_->changed;
   const size_t count = std::min(changed.size(), kPagesPerTurn);
-  const auto extent = allocate(count);
+  const auto extent = space_.allocate(count);
   if (!extent) return false;
   AlignedBuffer pages(extent->bytes());
   for (size_t i = 0; i < count; ++i) {
@@ -579,13 +423,13 @@ bool DataStore::write_pages() {
     segment.changed = false;
     const auto page = pages.span().subspan(i * kBlock, kBlock);
     std::memcpy(page.data(), segment.bits.data(), kBlock);
-    if (segment.page.count > 0) dropped_.push_back(segment.page);
+    space_.drop(segment.page);
     segment.page = {extent->block + i, 1};
     segment.page_hash = hash64(page, page_seed(segment.id));
   }
   changed.resize(changed.size() - count);
   write_blocks(*extent, std::move(pages));
-  post([this] { when_space([this] { return write_pages(); }); });
+  post([this] { space_.when_space([this] { return write_pages(); }); });
   return true;
 }
 
@@ -611,13 +455,7 @@ bool DataStore::write_root_blocks() {
   };
   size_t size = 0;
   encode([&size](std::string_view bytes) { size += bytes.size(); });
-  if (next_root_.count > 0) extents_.release(std::exchange(next_root_, {}));
-  // Large roots come in few sizes, so that one which has grown a little fits where another has
-  // been.
-  const uint64_t needed = blocks_for(size);
-  const uint64_t unit = needed < kLargeRootBlocks ? 1 : std::bit_floor(needed) / 16;
-  auto extent = allocate(round_up(needed, unit));
-  if (!extent) extent = allocate(needed);
+  const auto extent = space_.allocate_root(blocks_for(size));
   if (!extent) return false;
   AlignedBuffer blocks(extent->bytes());
   root_work_->root_memory.emplace(blocks.size());
@@ -628,40 +466,20 @@ bool DataStore::write_root_blocks() {
   pointer.root = *extent;
   pointer.root_bytes = size;
   pointer.root_hash = hash128({blocks.data(), size});
-  if (root_.count > 0) dropped_.push_back(root_);
-  root_ = *extent;
   root_work_->issued = true;
   write_blocks(*extent, std::move(blocks));
   return true;
 }
 
 void DataStore::became_current() {
-  try_checkpoint_ = false;
   on_device_below_ = next_segment_;
-  forget_paid_ = true;
   cleans_ = false;
-  cleaned_blocks_ = written_blocks_ = 0;
-  for (const Extent& extent : waiting_) give_back(extent);
-  waiting_ = std::exchange(dropped_, {});
-  if (mutant(Mutant::kReuseOlderExtents)) {
-    for (const Extent& extent : std::exchange(waiting_, {})) give_back(extent);
-  }
-  std::erase_if(waiting_, [](const Extent& extent) { return extent.count == 0; });
-  keep_room_for_root();
-  keep_reserve();
+  cleaned_blocks_ = 0;
+  space_.became_current();
   find_sparse();
-  const uint64_t gain = waiting_blocks() + sparse_blocks_;
+  const uint64_t gain = space_.waiting_blocks() + sparse_blocks_;
   fruitless_ = gain == std::exchange(gain_, gain) ? fruitless_ + 1 : 0;
-  watch_room();
-  ending_ = false;
-  go_on();
-}
-
-uint64_t DataStore::waiting_blocks() const {
-  uint64_t blocks = 0;
-  for (const Extent& extent : dropped_) blocks += extent.count;
-  for (const Extent& extent : waiting_) blocks += extent.count;
-  return blocks;
+  space_.resume();
 }
 
 }  // namespace holdfast::disk

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "engine/disk/extents.h"
+#include "engine/disk/data/extents.h"
 #include "engine/disk/record.h"
 
 namespace holdfast::disk {
@@ -61,6 +61,11 @@ class Segments {
   // The segment that holds the ref, or null.
   Segment* find(RecordRef ref);
   const Segment* find(RecordRef ref) const { return const_cast<Segments*>(this)->find(ref); }
+  // The segment that begins at `block`, or null if it is no longer the one with that id.
+  const Segment* find(uint64_t block, uint64_t id) const {
+    const auto at = segments_.find(block);
+    return at != segments_.end() && at->second.id == id ? &at->second : nullptr;
+  }
   void set_live(Segment& segment, RecordRef ref);
   // The record is no more.
   void kill(RecordRef ref);

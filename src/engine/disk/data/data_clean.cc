@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "engine/disk/data_store.h"
+#include "engine/disk/data/data_store.h"
 
 namespace holdfast::disk {
 namespace {
@@ -12,12 +12,26 @@ uint64_t live_blocks(const Segment& segment) {
   return segment.records == 0 ? 0 : segment.extent.count * segment.live / segment.records;
 }
 
+// It is written anew from memory, or, if its value is not there, from what it holds.
+void visit_record(const RecordKey& key, std::span<const char> bytes, uint64_t seed,
+                  RecordOwner& owner) {
+  Record record;
+  std::string scratch;
+  const Status status = decode_record_at(bytes, seed, &record, &scratch);
+  if (!status.ok()) {
+    log_error("a record is damaged; if its value is in memory it is written anew",
+              {{"reason", status.message()}, {"key", shown_key(key.key)}});
+  }
+  if (key.key.empty() && !status.ok()) return;
+  owner.visit(key, status.ok() ? record.image : std::string_view());
+}
+
 }  // namespace
 
 // Shards are asked one after the other: what is sparse may be another one's.
 bool DataStore::wants_cleaning(ShardId shard) const {
   constexpr int kMostTries = 3;
-  if (fruitless_ >= kMostTries || gain_ < 2 * reserve()) return false;
+  if (fruitless_ >= kMostTries || gain_ < 2 * space_.reserve()) return false;
   if (sparse_.empty()) return true;
   const auto next = segments_.all().find(sparse_.back());
   return next == segments_.all().end() || next->second.shard == shard;
@@ -39,7 +53,7 @@ void DataStore::find_sparse() {
                      segment.extent.count - live_blocks(segment)});
   }
   std::ranges::sort(found, {}, &Found::percent);
-  const uint64_t most = live * kMostShare / 100 + grow_blocks_;
+  const uint64_t most = live * kMostShare / 100 + space_.grow_blocks();
   uint64_t left = segments_.bytes() / kBlock;
   sparse_.clear();
   for (const Found& one : found) {
@@ -54,10 +68,11 @@ void DataStore::find_sparse() {
 
 // A file that is mostly free is halved: what lies behind that is written anew, nearer to the front.
 void DataStore::leave_end() {
-  const uint64_t half = extents_.blocks() / 2;
-  if (half < grow_blocks_ || extents_.free_blocks() < half + wanted_free()) return;
+  const uint64_t half = space_.extents().blocks() / 2;
+  if (half < space_.grow_blocks() || space_.extents().free_blocks() < half + space_.wanted_free())
+    return;
   const auto behind = [half](const Extent& extent) { return extent.block >= half; };
-  bool held = behind(root_) || std::ranges::any_of(waiting_, behind);
+  bool held = space_.holds_behind(half);
   std::vector<uint64_t> found;
   for (auto& [block, segment] : segments_.all()) {
     const bool page = behind(segment.page);
@@ -81,7 +96,7 @@ const Segment* DataStore::next_sparse(ShardId shard) {
     for (const uint64_t block : sparse_) left->second.insert(segments_.all().at(block).id);
   }
   constexpr uint64_t kLeastBlocks = kLeastCleaned * kSegmentBlocks / 2;
-  if (cleaned_blocks_ >= std::max(written_blocks_, kLeastBlocks)) return nullptr;
+  if (cleaned_blocks_ >= std::max(space_.written_blocks(), kLeastBlocks)) return nullptr;
   for (size_t i = sparse_.size(); i > 0; --i) {
     const auto at = segments_.all().find(sparse_[i - 1]);
     const bool there = at != segments_.all().end() && at->second.live > 0;
@@ -105,13 +120,10 @@ void DataStore::clean(ShardId shard, RecordOwner& owner, Done done) {
                   const Segment*, const Status& read, AlignedBuffer blocks) {
                 if (!read.ok()) return done(read);
                 auto bytes = std::make_shared<AlignedBuffer>(std::move(blocks));
-                when_open([this, &owner, block, id, bytes, done] {
-                  const auto at = segments_.all().find(block);
-                  if (at != segments_.all().end() && at->second.id == id) {
-                    move_records(at->second, bytes->span(), owner);
-                  }
-                  paced_.push_back([this, done] { done(failure_); });
-                  pace();
+                space_.when_open([this, &owner, block, id, bytes, done] {
+                  const Segment* same = segments_.find(block, id);
+                  if (same != nullptr) move_records(*same, bytes->span(), owner);
+                  pace([this, done] { done(failure_); });
                   return true;
                 });
               });
@@ -138,7 +150,7 @@ void DataStore::move_records(const Segment& segment, std::span<char> blocks, Rec
     owner.look({keys, offsets.size()}, {wishes, offsets.size()});
     for (size_t i = 0; i < offsets.size(); ++i) {
       if (wishes[i] == RecordOwner::Wish::kNothing) continue;
-      const uint64_t seed = seed_of(segment, offsets[i]);
+      const uint64_t seed = record_seed(files_.uuid, segment.id, offsets[i]);
       RecordRef ref = 0;
       if (wishes[i] == RecordOwner::Wish::kCopy) {
         const auto record = whole_record(bytes_at(i), seed);
@@ -151,20 +163,6 @@ void DataStore::move_records(const Segment& segment, std::span<char> blocks, Rec
       visit_record(keys[i], bytes_at(i), seed, owner);
     }
   }
-}
-
-// It is written anew from memory, or, if its value is not there, from what it holds.
-void DataStore::visit_record(const RecordKey& key, std::span<const char> bytes, uint64_t seed,
-                             RecordOwner& owner) {
-  Record record;
-  std::string scratch;
-  const Status status = decode_record_at(bytes, seed, &record, &scratch);
-  if (!status.ok()) {
-    log_error("a record is damaged; if its value is in memory it is written anew",
-              {{"reason", status.message()}, {"key", shown_key(key.key)}});
-  }
-  if (key.key.empty() && !status.ok()) return;
-  owner.visit(key, status.ok() ? record.image : std::string_view());
 }
 
 }  // namespace holdfast::disk

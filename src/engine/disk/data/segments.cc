@@ -1,5 +1,5 @@
 // See segments.h.
-#include "engine/disk/segments.h"
+#include "engine/disk/data/segments.h"
 
 #include <algorithm>
 #include <bit>
