@@ -5,7 +5,7 @@ Refuses: includes that reach up a layer or sideways, calls that pass a seam by, 
 opening comment, lines over 100 columns, test files without a test, commented-out tests, leftover
 work notes, documents that name paths or sections that do not exist, options missing in
 conf/reference.yaml, larger circles of modules and fewer asserts than there were, classes with too
-many public methods, a folder of src with more than 50 files, and a layer that has no rank.
+many methods, a folder of src with more than 50 files, and a layer that has no rank.
 Warns (does not fail): files over 600 lines.
 """
 import argparse
@@ -57,6 +57,7 @@ ASSERTS = {"base": 46, "options": 0, "engine": 44, "store": 64, "replica": 59, "
            "script": 3, "server": 18, "coord": 5, "gateway": 25, "node": 0, "cli": 0, "json": 1,
            "search": 1}
 MOST_METHODS = 50  # public ones of a class, overloads counted once
+MAX_ENGINE_METHODS = 45  # all that a class or struct of src/engine declares
 MAX_FILES = 50  # in one folder of src, not counting its subfolders
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
@@ -105,8 +106,12 @@ def check_source(path: str, text: str, say: Say) -> None:
 
 
 def check_classes(path: str, text: str, say: Say) -> None:
-    for found in re.finditer(r"^class (\w+)[^;{]*\{\n(.*?)^\};", text, re.MULTILINE | re.DOTALL):
+    for found in re.finditer(r"^(?:class|struct) (\w+)[^;{]*\{\n(.*?)^\};", text,
+                             re.MULTILINE | re.DOTALL):
         name, body = found.groups()
+        count = len(re.findall(r"^  (?! |using)(?:[^=({/\n]*[ &*])?~?\w+\(", body, re.MULTILINE))
+        if layer_of(path) == "engine" and count > MAX_ENGINE_METHODS:
+            say(path, 1, f"{name} has {count} methods, {MAX_ENGINE_METHODS} are allowed: split it")
         public = re.split(r"^ (?:private|protected):", body, flags=re.MULTILINE)[0]
         methods = set(re.findall(r"^  (?!using)\w[^=(/\n]*[ &*](\w+)\(", public, re.MULTILINE))
         if (count := len(methods - {name})) > MOST_METHODS:
