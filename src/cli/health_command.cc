@@ -1,18 +1,15 @@
 // `holdfast health`: see tools.h.
 //
 // It prefers /ready at http.port, which needs neither a password nor a certificate. Without that
-// port it logs in at the client port and reads the same answer from INFO.
+// port it asks the client port, which gives the same answer without a login.
 #include <unistd.h>
 
 #include <csignal>
 
 #include "base/io/real_disk.h"
-#include "cli/rotate/own_login.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "node/first_start.h"
-#include "node/info_reply.h"
-#include "resp/acl/access.h"
 
 namespace holdfast {
 namespace {
@@ -49,14 +46,6 @@ Result<std::string> ask_http_port(const Options& options) {
 
 Result<Credentials> credentials_for(const Options& options) {
   Credentials credentials;
-  credentials.password = own_password(options);
-  const bool has_key = credentials.password != options.resp_password;
-  if (!has_key && (!options.resp_acl_file.empty() || !options.users.empty())) {
-    // Users have passwords of their own, which the configuration does not reveal.
-    const std::string given = holdfast_variables()["HOLDFAST_PASSWORD"];
-    if (!given.empty() || !options.resp_acl_file.empty()) credentials.password = given;
-  }
-  if (has_key) credentials.user = "default";  // AUTH without a name fails if it needs no password.
   if (options.resp_plain) return credentials;
   RealDisk disk;
   Result<TlsFiles> files = TlsFiles::read(disk, options.tls);
@@ -86,21 +75,10 @@ Result<std::string> ask_client_port(const Options& options) {
   RespClient client(credentials.value());
   const Status connected = client.connect(address.host, address.port);
   if (connected.message().starts_with("connect to ")) return connected;
-  Result<RespValue> info = connected.ok() ? client.ask_ok({"INFO", "health"}) : connected;
-  // A gateway that runs alone has no file with the key.
-  if (info.status().code() == Code::kDenied && options.mode == Mode::kGateway &&
-      !options.cluster_secret.empty()) {
-    const std::string proof = Access::password_of_gateway(options.cluster_secret);
-    if (client.ask_ok({"AUTH", "default", proof}).ok()) info = client.ask_ok({"INFO", "health"});
-  }
-  if (!info.ok()) {
-    if (options.http_port != 0) return ask_http_port(options);
-    return Status::unavailable(info.status().message() +
-                               "; with http.port set, the check needs no login");
-  }
-  const std::string_view readiness = info_field(info.value().text, "readiness");
-  if (!readiness.empty()) return std::string(readiness);
-  return Status::unavailable(address.to_string() + " does not report readiness; set http.port");
+  const Result<RespValue> said = connected.ok() ? client.ask_ok({"GATEWAY", "HEALTH"}) : connected;
+  if (said.ok()) return said.value().text;
+  if (options.http_port != 0) return ask_http_port(options);
+  return Status::unavailable(said.status().message() + "; set http.port");
 }
 
 // Returns "ready", or "not ready: " and the reason.

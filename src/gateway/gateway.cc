@@ -85,7 +85,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       others_(nodes_.context, number_of_gateway(options, drawn_), other_hooks()),
       sentinel_(nodes_, others_, run_id_, sentinel_hooks()),
       password_(options.resp_password) {
-  nodes_.context.shared = &front_.access().shared();
+  nodes_.context.access = &front_.access();
   nodes_.context.nonce = drawn_;
   nodes_.context.on_relief = [this](const std::vector<uint64_t>& clients) {
     for (const uint64_t id : clients) {

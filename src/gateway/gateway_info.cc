@@ -14,6 +14,7 @@
 #include "resp/acl/hidden_password.h"
 #include "resp/largest_clients.h"
 #include "resp/protocol/reply_framer.h"
+#include "server/metrics/health.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/memory_report.h"
 #include "server/metrics/notice_figures.h"
@@ -349,7 +350,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   }
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
-    t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
+    t.line("readiness", readiness(why));
     if (!why.empty()) totals.problems.push_back({"not-ready", "commands of clients wait: " + why});
     if (const std::string_view refusal = context().deployment.refusal(); !refusal.empty()) {
       totals.problems.push_back({"deployment", std::string(refusal)});

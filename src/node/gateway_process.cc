@@ -95,9 +95,10 @@ Status GatewayProcess::join() {
   const auto adopt = [this](const SharedState& state, bool catching_up) {
     gateway_->adopt(state, catching_up);
   };
-  shared_ =
-      std::make_unique<SharedKeeper>(system_.reactor, system_.disk, "",
-                                     SharedKeeper::Hooks{[this] { return agent_.net(); }, adopt});
+  SharedKeeper::Hooks hooks{[this] { return agent_.net(); }, adopt, system_.nonce};
+  hooks.keys_changed = [this] { gateway_->front().access().set_keys(shared_->drawn_keys()); };
+  shared_ = std::make_unique<SharedKeeper>(system_.reactor, system_.disk, "", std::move(hooks));
+  shared_->draw_key(options_);
   agent_.on_connected = [this](NodeId node) { shared_->connected(node); };
   agent_.on_notice = [this](const Message& message) {
     const auto* figures = std::get_if<Figures>(&message.body);

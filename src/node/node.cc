@@ -135,13 +135,26 @@ void Node::make_network() {
   const auto adopt = [this](const SharedState& state, bool catching_up) {
     server_->adopt(state, catching_up);
     if (system_.gateway != nullptr) system_.gateway->adopt(state, catching_up);
+    give_keys();
   };
   // A single server's users and settings must not replace those of a group that has begun.
   const auto shares_with = [this] { return role_->peering().brings_data() ? nullptr : net(); };
   shared_ = std::make_unique<SharedKeeper>(
       reactor_, system_.disk, options_.engine_type == EngineType::kMem ? "" : options_.data_dir,
-      SharedKeeper::Hooks{shares_with, adopt, system_.nonce,
-                          std::bind_front(&Node::belongs, this)});
+      SharedKeeper::Hooks{shares_with, adopt, system_.nonce, std::bind_front(&Node::belongs, this),
+                          std::bind_front(&Node::give_keys, this)});
+}
+
+// Only the gateway of an older release needs the stored key, and it has that only as a peer or by
+// the secret.
+void Node::give_keys() {
+  std::vector<std::string> keys = shared_->drawn_keys();
+  if (system_.gateway != nullptr) system_.gateway->front().access().set_keys(keys);
+  const bool is_alone = role_->is_single() && options_.cluster_secret.empty();
+  if (is_upgrading_ && !is_alone && shared_->state().has_old_key()) {
+    keys.push_back(shared_->state().key);
+  }
+  server_->front().access().set_keys(std::move(keys));
 }
 
 bool Node::belongs(NodeId peer) {
@@ -166,6 +179,10 @@ void Node::keep_commits() {
 
 void Node::end_turn() {
   upgrade_->look();
+  if (is_upgrading_ && engine_->info().allows(StoreFormat::kOf04)) {
+    is_upgrading_ = false;
+    give_keys();
+  }
   shared_->take_held();
   keep_commits();
   if (commits_ != nullptr) commits_->look();
@@ -197,6 +214,8 @@ Status Node::recover() {
   if (!found.ok()) return found.status();
   if (Status set = role_->set_first_format(*engine_, found.value()); !set.ok()) return set;
   if (Status opened = label_.opened(*engine_); !opened.ok()) return opened;
+  is_upgrading_ = !engine_->info().allows(StoreFormat::kOf04);
+  give_keys();
   const EngineStats stats = engine_->stats();
   loading_->total_bytes = stats.record_bytes + stats.log_bytes;
   if (const Status hosted = role_->recover(found.value()); !hosted.ok()) {
@@ -304,6 +323,7 @@ Status Node::make_server() {
   hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();
   if (!users.ok()) return users;
+  shared_->draw_key(options_);
   shared_->load();
   return server_->listen();
 }

@@ -79,6 +79,7 @@ class Node {
   PeerNet* net() { return role_->peering().net(); }
   Status recover();
   bool belongs(NodeId peer);
+  void give_keys();
   void keep_commits();
   void end_turn();
   void tell_progress();
@@ -116,7 +117,8 @@ class Node {
   std::optional<Loading> loading_;
   std::vector<const Shard*> led_;  // when it was told to stop
   ProblemLog problems_;
-  int64_t looks_ = 0;  // for problems
+  int64_t looks_ = 0;          // for problems
+  bool is_upgrading_ = false;  // The store is open, and release 0.3.0 can still read it.
   bool stopping_ = false;
   bool in_order_ = false;  // ended so: the store is closed, not left as it is
   Lifetime lifetime_;

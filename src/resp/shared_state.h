@@ -25,15 +25,18 @@ struct SharedState {
   // A user's *birth* is the revision that created it. By that, a process that has missed revisions
   // tells a user that was deleted and made again. It is the remark of this prefix and the name.
   static constexpr std::string_view kBirthOf = "birth of ";
+  static constexpr std::string_view kVoidKey = "void-";
   using Entries = std::map<std::string, std::string, std::less<>>;
 
   uint64_t revision = 0;  // 0: nothing was ever shared
-  // A gateway that has checked a client's password logs in to nodes with this instead, because the
-  // password may change while the client is connected. Only those who know cluster.secret get it.
+  // A gateway that is given this is trusted to log in to nodes for the clients that it has checked.
+  // Releases before 0.4.0 log in with the key itself. Every disk has it, so nodes accept it only
+  // until the upgrade is finished, and never one that begins with kVoidKey.
   std::string key;
   Entries users;     // The rules of each, as ACL LIST shows them. Empty: the user is deleted.
   Entries settings;  // By Holdfast's name, or by Redis's where Holdfast has none.
 
+  bool has_old_key() const { return !key.empty() && !key.starts_with(kVoidKey); }
   std::string encode() const;
   // Nothing if the bytes are not a whole state.
   static std::optional<SharedState> decode(std::string_view bytes);

@@ -10,7 +10,6 @@
 #include "node/belonging/label.h"
 #include "node/config/config.h"
 #include "node/machine/machine_layout.h"
-#include "resp/acl/revoked.h"
 #include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
@@ -20,11 +19,10 @@ namespace {
 // higher revision makes that win over the state in their logs.
 Status renew_shared_key(Disk& disk, const Options& options, const Label& label) {
   Result<SharedState> read = SharedKeeper::read(disk, options.data_dir);
-  if (!read.ok() || read.value().key.empty()) return read.status();
+  if (!read.ok() || !read.value().has_old_key()) return read.status();
   SharedState& state = read.value();
   const std::string identity = std::to_string(label.identity);
-  state.key = std::string(state.key.starts_with(kLocalKey) ? kLocalKey : "") +
-              to_hex(HmacSha256(state.key).of({"clone ", identity, options.cluster_secret}));
+  state.key = to_hex(HmacSha256(state.key).of({"clone ", identity, options.cluster_secret}));
   ++state.revision;
   const std::string path = options.data_dir + "/" + std::string(SharedKeeper::kFileName);
   return SharedKeeper::write_file(disk, path, state.encode());

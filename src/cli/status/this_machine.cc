@@ -6,11 +6,11 @@
 #include <filesystem>
 #include <optional>
 
-#include "cli/rotate/own_login.h"
+#include "base/io/real_disk.h"
 #include "node/config/config.h"
 #include "node/dashboard/steps.h"
 #include "resp/acl/access.h"
-#include "resp/acl/revoked.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 namespace {
@@ -29,6 +29,17 @@ bool serves_at(const ThisMachine& machine, const std::string& host, uint16_t por
   return has_host &&
          (port == node.resp_port || port == node.gateway_port || port == node.gateway_read_port ||
           std::ranges::count(peers, port, &GroupMember::resp_port) > 0);
+}
+
+// The password in the file may have been revoked since. The user "default" is shared then, and the
+// proof of the secret stands in for its password, at all nodes.
+std::string own_password(const Options& node) {
+  RealDisk disk;
+  const Result<SharedState> shared = SharedKeeper::read(disk, node.data_dir);
+  const bool is_shared = shared.ok() && shared.value().users.contains("default");
+  if (!is_shared || node.cluster_secret.empty()) return node.resp_password;
+  const std::string& previous = node.cluster_previous_secret;
+  return Access::password_of_gateway(previous.empty() ? node.cluster_secret : previous);
 }
 
 }  // namespace
@@ -68,12 +79,6 @@ void complete_from_this_machine(bool has_host, ServerChoice* server) {
   const char* given = std::getenv("HOLDFAST_PASSWORD");
   if (!server->user.empty() || !server->password.empty() || given != nullptr) return;
   server->password = own_password(machine.node);
-  // Such a key works only on this machine, but the tool also asks the others.
-  if (server->password.starts_with(kLocalKey) && !machine.node.cluster_secret.empty()) {
-    const std::string& previous = machine.node.cluster_previous_secret;
-    server->password =
-        Access::password_of_gateway(previous.empty() ? machine.node.cluster_secret : previous);
-  }
 }
 
 }  // namespace holdfast

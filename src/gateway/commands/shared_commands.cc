@@ -14,6 +14,7 @@
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
 #include "server/commands/config.h"
+#include "server/metrics/health.h"
 
 namespace holdfast {
 namespace {
@@ -244,6 +245,15 @@ Async<> meet_gateway(GatewaySession& session, ClientRequest& request) {
   co_return session.replies.answer([&text](ReplyWriter& reply) { reply.simple(text); });
 }
 
+// The answer takes the way of INFO, where a server of several processes has the last word.
+Async<> tell_health(GatewaySession& session, ClientRequest&) {
+  constexpr std::string_view kField = "\r\nreadiness:";
+  std::string info = std::string(kField) + readiness(session.gateway.why_not_ready()) + "\r\n";
+  if (session.gateway.edit_info) session.gateway.edit_info(&info);
+  const std::string text = info.substr(kField.size(), info.size() - kField.size() - 2);
+  co_return session.replies.answer([&text](ReplyWriter& reply) { reply.simple(text); });
+}
+
 // A gateway reaches no node before there is a deployment, so it cannot pass the order on.
 Async<> order_founding(GatewaySession& session, ClientRequest& request) {
   const bool has_begun = session.nodes.options().mode == Mode::kGateway
@@ -313,6 +323,7 @@ constexpr PlanRow kSharedPlans[] = {
     {"config|resetstat", runs_here(config_resetstat)},
     {"shutdown", runs_alone(shut_down)},
     {"gateway|meet", with(runs_here(meet_gateway), &CommandPlan::urgent)},
+    {"gateway|health", with(runs_here(tell_health), &CommandPlan::urgent)},
     {"gateway|accept", with(runs_alone(accept_deployment), &CommandPlan::urgent)},
     {"shard|found", runs_alone(order_founding)},
     {"shard|info", with(runs_alone(shard_info), &CommandPlan::needs_shape)},

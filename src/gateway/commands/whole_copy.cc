@@ -121,10 +121,9 @@ void WholeCopy::next_shard() {
   // The client's right was checked, so the gateway logs in as itself.
   const Options& options = gateway_.options();
   std::string request;
-  if (const std::string& key = gateway_.front().access().shared().key; !key.empty()) {
-    const std::string& secret = options.cluster_secret;
-    const std::string proof = secret.empty() ? key : Access::password_of_gateway(secret);
-    append_command(&request, auth_command(kGatewayName, proof));
+  const Access& access = gateway_.front().access();
+  if (const auto proofs = access.own_passwords(); !access.shared().key.empty() && !proofs.empty()) {
+    append_command(&request, auth_command(kGatewayName, proofs.front()));
   } else if (!options.gateway_user.empty()) {
     append_command(&request, auth_command(options.gateway_user, options.gateway_password));
   } else if (!options.resp_password.empty()) {

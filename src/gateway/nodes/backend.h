@@ -30,10 +30,10 @@
 #include "gateway/nodes/wire_chunks.h"
 #include "options/options.h"
 #include "resp/protocol/reply_framer.h"
-#include "resp/shared_state.h"
 
 namespace holdfast {
 
+class Access;
 class Backend;
 
 // The gateway's own refusal begins so, if it has no connection to a node.
@@ -74,8 +74,8 @@ struct BackendContext {
 
   Reactor& reactor;
   Net& net;
-  const Options& options;               // read at each login, because passwords change at run time
-  const SharedState* shared = nullptr;  // likewise; null: there is none
+  const Options& options;          // read at each login, because passwords change at run time
+  const Access* access = nullptr;  // likewise; null: there is none
   OwnDeployment deployment{options, reactor.clock()};
   uint64_t nonce = 0;  // of the last GATEWAY MEET; it begins at random
   NodeCallPool calls;

@@ -20,9 +20,19 @@ const std::string& password_at_nodes(const Options& options) {
 
 }  // namespace
 
-// The users and passwords to try, in order. The key stands in only for the password of a shared
-// user, which the gateway has checked itself. A node that was cut off may not have the key yet.
-// Nodes that have a secret take the key only on their own machine, and its proof from anywhere.
+// The gateway has checked the password of a shared user itself.
+bool NodeGreeting::vouches() const {
+  using Login = BackendOptions::Login;
+  if (context_.access == nullptr || options_.login == Login::kNone) return false;
+  const SharedState& shared = context_.access->shared();
+  const std::string& user =
+      options_.login == Login::kClient ? options_.user : context_.options.gateway_user;
+  return !shared.key.empty() && (options_.login == Login::kItself ||
+                                 shared.users.contains(user.empty() ? "default" : user));
+}
+
+// The users and passwords to try, in order. A node that has just started, or was cut off, may not
+// have the gateway's key yet.
 std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
   using Login = BackendOptions::Login;
   const Options& own = context_.options;
@@ -30,16 +40,10 @@ std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
   const bool of_client = options_.login == Login::kClient;
   const std::string_view user = of_client ? options_.user : own.gateway_user;
   const std::string_view name = user.empty() ? "default" : user;
-  std::vector<Credentials> all;
-  const SharedState* shared = context_.shared;
   const bool is_itself = options_.login == Login::kItself;
-  if (shared != nullptr && !shared->key.empty() && (is_itself || shared->users.contains(name))) {
-    const std::string_view as = is_itself ? kGatewayName : name;
-    for (const std::string* secret : {&own.cluster_secret, &own.cluster_previous_secret}) {
-      if (!secret->empty()) all.emplace_back(as, Access::password_of_gateway(*secret));
-    }
-    all.emplace_back(as, shared->key);
-  }
+  std::vector<Credentials> all;
+  const auto proofs = vouches() ? context_.access->own_passwords() : std::vector<std::string>();
+  for (const std::string& proof : proofs) all.emplace_back(is_itself ? kGatewayName : name, proof);
   // Other gateways get the key without a login. The secret is not used for clients, because without
   // the key a gateway has checked them against its own file, whose password may have been revoked.
   if (is_itself && context_.deployment.asks_seeds() && !own.cluster_secret.empty()) {
@@ -48,7 +52,13 @@ std::vector<NodeGreeting::Credentials> NodeGreeting::logins() const {
   if (!of_client) {
     for (const std::string& learned : context_.learned_passwords) all.emplace_back(name, learned);
   }
-  all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
+  const std::string& password = of_client ? options_.password : password_at_nodes(own);
+  // A connection without a login would get NOAUTH for ever. An open node takes any password.
+  if (password.empty() && !proofs.empty()) {
+    all.emplace_back(name, proofs.front());
+  } else {
+    all.emplace_back(user, password);
+  }
   if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
     all.emplace_back(user, own.resp_previous_password);
   }

@@ -39,6 +39,8 @@ class NodeGreeting {
   bool take(std::string_view piece, bool done, bool failed);
   bool is_answered() const { return steps_.empty(); }
 
+  // The gateway answers for this login itself, and shows the secret or a key instead of a password.
+  bool vouches() const;
   bool has_other_login() const { return untried_login().has_value(); }
   // The last login was by the key or the secret, as the gateway itself.
   bool is_as_gateway() const { return is_as_gateway_; }

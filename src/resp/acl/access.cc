@@ -195,23 +195,38 @@ bool Access::opens_dashboard(std::string_view password) const {
   return user->check(*clients_.commands().find(kWords[0])->called(kWords), kWords).allowed();
 }
 
-// Every copy of data.dir has the key, so it must not open the server to other machines.
-bool Access::takes_key_from(const Conn& conn) const {
-  const bool has_peers =
-      options_.mode != Mode::kStandalone || options_.replication != Replication::kNone;
-  const bool is_local = conn.peer().is_loopback() || conn.peer().host == conn.local().host;
-  const bool admits_anybody = options_.cluster_secret.empty() || !options_.cluster_require_secret;
-  return is_local || !shared_.key.starts_with(kLocalKey) || (has_peers && admits_anybody);
+void Access::set_keys(std::vector<std::string> keys) {
+  HF_ASSERT(std::ranges::none_of(keys, &std::string::empty));
+  if (keys == keys_) return;
+  keys_ = std::move(keys);
+  for (FrontClient& client : clients_.all_as<FrontClient>()) {
+    const Logins::Login* login = logins_.find(client);
+    if (login == nullptr || login->user != kGatewayName) continue;
+    if (!std::ranges::contains(keys_, login->hash, password_hash)) log_out(client, nullptr);
+  }
 }
 
-// The key and the secret stand in for passwords. The secret does so only for shared users.
-AclUser* Access::user_of_own_process(const Conn& conn, std::string_view name,
-                                     std::string_view password) {
+std::vector<std::string> Access::own_passwords() const {
+  std::vector<std::string> all;
+  for (const std::string* secret : {&options_.cluster_secret, &options_.cluster_previous_secret}) {
+    if (!secret->empty()) all.push_back(password_of_gateway(*secret));
+  }
+  all.append_range(keys_);
+  if (shared_.has_old_key() && !std::ranges::contains(all, shared_.key)) all.push_back(shared_.key);
+  return all;
+}
+
+bool Access::is_key(std::string_view password) const {
+  return std::ranges::any_of(
+      keys_, [password](const std::string& key) { return equal_in_constant_time(password, key); });
+}
+
+// The keys and the secret stand in for passwords. The secret does so only for shared users.
+AclUser* Access::user_of_own_process(std::string_view name, std::string_view password) {
   const auto proves = [password](const std::string& secret) {
     return !secret.empty() && equal_in_constant_time(password, password_of_gateway(secret));
   };
-  const bool has_key =
-      !shared_.key.empty() && equal_in_constant_time(password, shared_.key) && takes_key_from(conn);
+  const bool has_key = is_key(password);
   if (!has_key && !proves(options_.cluster_secret) && !proves(options_.cluster_previous_secret)) {
     return nullptr;
   }
@@ -222,8 +237,7 @@ AclUser* Access::user_of_own_process(const Conn& conn, std::string_view name,
 bool Access::authenticate(FrontClient& client, std::string_view user, std::string_view password,
                           std::string_view command) {
   AclUser* const by_password = user_with(user, password);
-  AclUser* const found =
-      by_password != nullptr ? by_password : user_of_own_process(client.conn(), user, password);
+  AclUser* const found = by_password != nullptr ? by_password : user_of_own_process(user, password);
   if (found == nullptr) {
     const int64_t now_ms = clients_.clock().wall_ms();
     ++stats_.acl_denied_auth;
@@ -233,7 +247,11 @@ bool Access::authenticate(FrontClient& client, std::string_view user, std::strin
     return false;
   }
   logins_.end(client);
-  if (by_password != nullptr) logins_.begin(client, user, password);
+  if (by_password != nullptr) {
+    logins_.begin(client, user, password);
+  } else if (is_key(password)) {
+    logins_.begin(client, kGatewayName, password);  // A key is no password of the user's own.
+  }
   client.user = found;
   client.authenticated = true;
   return true;

@@ -36,6 +36,11 @@ class Access {
   Logins& logins() { return logins_; }
   // The password with which a gateway logs in as itself, to prove cluster.secret.
   static std::string password_of_gateway(std::string_view secret);
+  // Lets these keys stand in for any user's password (SharedKeeper::drawn_keys()). Clients that
+  // have logged in with another key are closed.
+  void set_keys(std::vector<std::string> keys);
+  // What this process can show to a node in place of a password, the most promising first.
+  std::vector<std::string> own_passwords() const;
   // Whether the password logs in the user "default", and that user may read the slow log, whose
   // keys the dashboard shows.
   bool opens_dashboard(std::string_view password) const;
@@ -83,8 +88,8 @@ class Access {
   AclDecision check_restricted(const FrontClient& client, const Command& command,
                                std::span<const std::string_view> args, bool is_next) const;
   AclUser* user_with(std::string_view name, std::string_view password) const;
-  bool takes_key_from(const Conn& conn) const;
-  AclUser* user_of_own_process(const Conn& conn, std::string_view name, std::string_view password);
+  bool is_key(std::string_view password) const;
+  AclUser* user_of_own_process(std::string_view name, std::string_view password);
   void adopt_users(const SharedState& before, bool catching_up);
   void close_revoked(const SharedState& before);
   void log_out(FrontClient& client, FrontClient* caller);
@@ -104,6 +109,7 @@ class Access {
   Acl acl_;
   AclUser unrestricted_{std::string(kGatewayName), acl_.commands(), true};
   SharedState shared_;
+  std::vector<std::string> keys_;
   Logins logins_{clients_, acl_, shared_};
   bool loads_users_ = false;  // A gateway does not, even if its node has users in files.
   bool starts_with_password_ = !options_.resp_password.empty();  // at the next start

@@ -47,6 +47,7 @@ constexpr std::string_view kCommandsOf03 =
     " gateway|accept gateway|meet gateway|reach gateway|reads sentinel|get-primary-addr-by-name "
     "sentinel|primaries sentinel|primary sentinel|reset shard|found notice share|logins "
     "volume|changes volume|map volume|restore wal|changes wal|restore ";
+constexpr std::string_view kCommandsOf04 = " gateway|health ";
 
 bool is_listed(std::string_view list, const std::string& name) {
   return list.find(" " + name + " ") != std::string_view::npos;
@@ -449,6 +450,7 @@ std::string AclSelector::rule_newer_than(StoreFormat format) const {
   if (databases_ && format < StoreFormat::kOf03) return describe_databases();
   const auto found = std::ranges::find_if(rules_, [format](const std::string& rule) {
     const std::string name = rule.substr(1);
+    if (is_covered(kCommandsOf04, name)) return format < StoreFormat::kOf04;
     if (is_covered(kCommandsOf03, name)) return format < StoreFormat::kOf03;
     if (format >= StoreFormat::kOf02) return false;
     return is_covered(kCommandsOf02, name) || (is_absent(name) && !is_listed(kAbsent, name));

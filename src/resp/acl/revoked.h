@@ -15,11 +15,6 @@ inline constexpr std::string_view kRevokedOf = "revoked of ";
 // During a rotation, a remark of this prefix and the user's name has the new password's hash.
 inline constexpr std::string_view kRotationOf = "rotation of ";
 
-// A SharedState::key that begins so is for logins on a server's own machine. From elsewhere it
-// counts only among nodes that have no cluster.secret to prove. Gateways before 0.4.0 cannot do
-// with that.
-inline constexpr std::string_view kLocalKey = "local-";
-
 // The hash as ACL LIST shows it.
 std::string password_hash(std::string_view password);
 // Those of a user's rules as ACL LIST shows them, the newest last.

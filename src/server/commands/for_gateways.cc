@@ -8,6 +8,7 @@
 #include "server/commands/families.h"
 #include "server/gateways/gateway_link.h"
 #include "server/gateways/introduction.h"
+#include "server/metrics/health.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -123,6 +124,8 @@ void gateway_ready(CommandContext& c) {
   c.reply.ok();
 }
 
+void gateway_health(CommandContext& c) { c.reply.simple(readiness(why_not_ready(c.server))); }
+
 void gateway_gathered(CommandContext& c) {
   if (lacks_login(c)) return;
   if (c.args.size() > 3 || (c.args.size() == 3 && !equals_ignoring_case(c.args[2], "joint"))) {
@@ -194,6 +197,8 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      "microseconds"),
     kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
                      "Says whether the node leads a shard that can commit."),
+    kClusterRows.row("health", 2, kOfLink, {}, gateway_health, "0.4.0", "O(1)",
+                     "Says whether this node or gateway is ready, as /ready does."),
     kClusterRows.row("gathered", -2, kOfLink & ~uint32_t{kNoMulti}, {}, gateway_gathered, "0.2.0",
                      "O(1)", "Says that this transaction stands for several requests.", "[JOINT]"),
     kClusterRows.row("join", 4, kBetweenGateways, {}, gateway_join, "0.1.0", "O(1)",

@@ -69,8 +69,8 @@ void note_births(CommandContext& c, const SharedState& before, SharedState* stat
 }
 
 std::string new_shared_key(CommandContext& c) {
-  const bool is_local = c.shard().engine().info().allows(StoreFormat::kOf04);
-  return std::string(is_local ? kLocalKey : "") + c.server.hooks().shared->new_key();
+  const bool is_void = c.shard().engine().info().allows(StoreFormat::kOf04);
+  return std::string(is_void ? SharedState::kVoidKey : "") + c.server.hooks().shared->new_key();
 }
 
 // The clock keeps a revision from being given out again after a shard was lost with its log.
@@ -182,7 +182,7 @@ void share_revoke(CommandContext& c) {
     return c.fail("ERR user '" + name + "' would be left without a password: add a new one first");
   }
   if (has_lost && !put_user(c, &state, user)) return;
-  // The key is as good as an administrator's password, so it ends with that.
+  // During an upgrade the key is as good as an administrator's password, so it ends with that.
   const bool is_administrator = name == "default" || name == c.client.user->name();
   if (is_administrator && state != *before) state.key = new_shared_key(c);
   state.settings.erase(std::string(kRotationOf) + name);

@@ -1,6 +1,9 @@
 // See shared_keeper.h.
 #include "server/gateways/shared_keeper.h"
 
+#include <fmt/format.h>
+
+#include "base/assert.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "base/log.h"
@@ -76,6 +79,33 @@ std::string SharedKeeper::new_key() const {
   return to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
 }
 
+// Keys begin with their time, so a process that restarts takes that of the others.
+void SharedKeeper::draw_key(const Options& options) {
+  HF_ASSERT(drawn_keys_.empty() && revisions_.empty());
+  if (!options.cluster_secret.empty() && options.cluster_require_secret) return;
+  drawn_keys_ = {fmt::format("{:016x}{}", reactor_.clock().wall_ms(), new_key())};
+  hooks_.keys_changed();
+}
+
+void SharedKeeper::take_key(const std::string& key) {
+  HF_ASSERT(!key.empty());
+  if (drawn_keys_.empty() || key >= drawn_keys_.front()) return;
+  drawn_keys_.insert(drawn_keys_.begin(), key);
+  hooks_.keys_changed();
+  for (const NodeId node : hooks_.net()->nodes()) tell_key(node);
+}
+
+// The key goes in place of the state of revision 0. A release before 0.4.0 takes that for this
+// node's revision, so the true one follows.
+void SharedKeeper::tell_key(NodeId node) {
+  PeerNet& net = *hooks_.net();
+  const PeerLink* link = net.link(node);
+  if (drawn_keys_.empty() || link == nullptr || !link->up() || !link->has(kFeatureShared)) return;
+  const Bytes key = std::make_shared<const std::string>(drawn_keys_.front());
+  net.send({0, 0, net.self(), {node, 0}, SharedIs{0, key}});
+  tell(node, false);
+}
+
 // False if it is no newer.
 bool SharedKeeper::take(std::string_view encoded, bool catching_up) {
   std::optional<SharedState> state = SharedState::decode(encoded);
@@ -103,12 +133,14 @@ void SharedKeeper::offer(std::string_view encoded) { take(encoded, false); }
 void SharedKeeper::connected(NodeId node) {
   revisions_.erase(node);
   held_.erase(node);
+  held_keys_.erase(node);
   const PeerLink* link = hooks_.net()->link(node);
   lacking_.erase(node);
   for (const uint32_t feature : {kFeatureShared, kFeatureDocuments}) {
     if (link != nullptr && !link->has(feature)) lacking_[node] |= feature;
   }
   tell(node, true);
+  tell_key(node);
 }
 
 NodeId SharedKeeper::peer_without(uint32_t feature) const {
@@ -119,6 +151,10 @@ NodeId SharedKeeper::peer_without(uint32_t feature) const {
 }
 
 void SharedKeeper::receive(NodeId from, const SharedIs& message) {
+  if (message.revision == 0 && message.state.size() != 0) {
+    held_keys_[from] = *message.state.together();
+    return take_held();
+  }
   const bool catching_up = !revisions_.contains(from);  // since this connection began
   revisions_[from] = message.revision;
   if (message.state.size() == 0) return;
@@ -133,9 +169,18 @@ void SharedKeeper::receive(NodeId from, const SharedIs& message) {
 }
 
 void SharedKeeper::take_held() {
-  std::erase_if(held_, [this](const auto& held) {
-    const PeerLink* link = hooks_.net() == nullptr ? nullptr : hooks_.net()->link(held.first);
-    if (link == nullptr || !link->up()) return true;
+  const auto is_gone = [this](NodeId node) {
+    const PeerLink* link = hooks_.net() == nullptr ? nullptr : hooks_.net()->link(node);
+    return link == nullptr || !link->up();
+  };
+  std::erase_if(held_keys_, [&](const auto& held) {
+    if (is_gone(held.first)) return true;
+    const bool belongs = hooks_.belongs(held.first);
+    if (belongs) take_key(held.second);
+    return belongs;
+  });
+  std::erase_if(held_, [&](const auto& held) {
+    if (is_gone(held.first)) return true;
     if (hooks_.belongs(held.first)) take(*held.second.state.together(), true);
     return held.second.revision <= state_.revision;
   });
@@ -166,6 +211,9 @@ std::vector<NodeId> SharedKeeper::behind() const {
 void SharedKeeper::every_second() {
   reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
   for (const NodeId node : behind()) tell(node, true);
+  if (PeerNet* net = hooks_.net(); net != nullptr && state_.revision != 0) {
+    for (const NodeId node : net->nodes()) tell_key(node);
+  }
   if (!saved_.ok()) save();
   std::erase_if(lacking_,
                 [this](const auto& peer) { return hooks_.net()->link(peer.first) == nullptr; });

@@ -6,6 +6,10 @@
 // The state belongs to a deployment, so that of a peer is held back until both are known to be of
 // the same one. An empty node therefore takes it at the moment when it is admitted.
 //
+// Processes that do not require cluster.secret also agree on a *drawn key*, by which their gateways
+// log in to nodes. Each draws one at its start, and the oldest spreads. It is in no file or log, so
+// a copy of a disk cannot have it.
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -35,6 +39,7 @@ class SharedKeeper {
     std::function<Handshake::Nonce()> nonce = {};  // unpredictable bytes; empty: the kernel's
     // Whether that peer, which is connected, is known to be of this node's deployment.
     std::function<bool(NodeId)> belongs = [](NodeId) { return true; };
+    std::function<void()> keys_changed = [] {};
   };
 
   // The references outlive it. `directory` is empty for a process that keeps no files.
@@ -49,6 +54,10 @@ class SharedKeeper {
   void load();
   const SharedState& state() const { return state_; }
   std::string new_key() const;
+  // Draws this process's key, unless the options require a secret. REQUIRES: no peer has connected.
+  void draw_key(const Options& options);
+  // The oldest key that is known here, and then those that peers may still go by.
+  const std::vector<std::string>& drawn_keys() const { return drawn_keys_; }
   // A state that is committed in a log here.
   void offer(std::string_view encoded);
   void connected(NodeId node);
@@ -66,6 +75,8 @@ class SharedKeeper {
   std::vector<NodeId> behind() const;
   bool take(std::string_view encoded, bool catching_up);
   void tell(NodeId node, bool with_state);
+  void take_key(const std::string& key);
+  void tell_key(NodeId node);
   void save();
   void every_second();
 
@@ -77,9 +88,11 @@ class SharedKeeper {
   Bytes encoded_;
   int64_t changed_ns_ = 0;
   Status saved_;
-  std::map<NodeId, uint64_t> revisions_;  // of peers, over their present connections
-  std::map<NodeId, SharedIs> held_;       // from peers that may be of another deployment
-  std::map<NodeId, uint32_t> lacking_;    // the features that older peers lack
+  std::vector<std::string> drawn_keys_;
+  std::map<NodeId, std::string> held_keys_;  // like held_
+  std::map<NodeId, uint64_t> revisions_;     // of peers, over their present connections
+  std::map<NodeId, SharedIs> held_;          // from peers that may be of another deployment
+  std::map<NodeId, uint32_t> lacking_;       // the features that older peers lack
   Lifetime lifetime_;
 };
 

@@ -18,6 +18,9 @@ class Server;
 std::vector<Problem> find_problems(Server& server);
 // Why it does not serve what it should, or follow who does; empty: it does.
 std::string why_not_ready(Server& server);
+inline std::string readiness(const std::string& why_not) {
+  return why_not.empty() ? "ready" : "not ready: " + why_not;
+}
 
 // What a coordinator does, as far as this server knows: "down" or "up"; another coordinator says of
 // those that are up which one "leads", "follows", or "joins", which has no vote yet.

@@ -46,8 +46,7 @@ void health_section(const FigureSource& s, MetricSheet& t) {
             "Days until the certificate in tls.cert_file expires; absent without one.");
   }
   if (s.server != nullptr && t.is_info()) {
-    const std::string why = why_not_ready(*s.server);
-    t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
+    t.line("readiness", readiness(why_not_ready(*s.server)));
   }
   problem_figures(s.server == nullptr ? std::vector<Problem>() : find_problems(*s.server), t);
   const SharedState none;
