@@ -125,7 +125,6 @@ class Gateway {
   bool is_ready() const { return is_ready_ && busy_node == nullptr; }
   const BusyNode* busy_node = nullptr;      // only within serve_while_busy()
   bool has_own_settings = false;            // that CONFIG SET has changed
-  bool has_own_password = false;            // CONFIG SET has changed resp.password.
   int highest_database = 0;                 // that a node has let the gateway's own user select
   std::shared_ptr<JointReads> joint_reads;  // null before the first
 

@@ -363,11 +363,6 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
                                          hooks_.memory_used(), false);
       if (large) totals.problems.push_back(*large);
     }
-    if (has_own_password && nodes_.are_holdfast() &&
-        options_.resp_password != options_.gateway_password &&
-        !front_.access().shared().users.contains("default")) {
-      totals.problems.push_back({"password", "the new password holds only at this gateway"});
-    }
     problem_figures(totals.problems, t);
     notice_figures(front_.access().shared(), clock().wall_ms(), t);
     for (size_t i = 0; const std::string& note : totals.notes)

@@ -103,6 +103,7 @@ class Clients {
   const Options& options() const { return options_; }
   const CommandTable& commands() const { return owner_.commands; }
   bool is_user(std::string_view name) const { return owner_.is_user(name); }
+  Net& net() const { return net_; }
   size_t network_threads() const { return net_.threads_in_use(); }
   Clock& clock() const { return reactor_.clock(); }
   // For one read at a time, which is run before the next.

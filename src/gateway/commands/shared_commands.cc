@@ -30,6 +30,10 @@ bool is_gateways_own(const OptionSpec* option, const Options& options) {
          (options.mode == Mode::kGateway && of_process && !is_address);
 }
 
+bool names_password(std::string_view name) {
+  return find_option(name) == find_option("resp.password");
+}
+
 void refuse_config(GatewaySession& session, std::string_view name, std::string_view reason) {
   session.replies.error("ERR CONFIG SET failed (possibly related to argument '" +
                         std::string(name.substr(0, 128)) + "') - " + std::string(reason));
@@ -60,7 +64,6 @@ void set_own(GatewaySession& session, CommandArgs args) {
   std::swap(gateway.options(), changed);
   if (gateway.options().log.level != changed.log.level) set_log_level(gateway.options().log.level);
   gateway.has_own_settings = true;
-  if (gateway.options().resp_password != changed.resp_password) gateway.has_own_password = true;
   session.replies.ok();
 }
 
@@ -83,7 +86,11 @@ void take_nodes_values(std::string_view reply, const Options& options,
 
 // `change` begins with SHARE, and has been carried out.
 void learn_new_password(Gateway& gateway, CommandArgs change) {
-  if (change.size() < 5 || !equals_ignoring_case(change[2], "setuser")) return;
+  if (change.size() < 5) return;
+  for (size_t i = 3; equals_ignoring_case(change[1], "config") && i + 1 < change.size(); i += 2) {
+    if (names_password(change[i])) gateway.learn_password("default", change[i + 1]);
+  }
+  if (!equals_ignoring_case(change[2], "setuser")) return;
   for (const std::string_view rule : change.subspan(4)) {
     if (rule.starts_with('>')) gateway.learn_password(change[3], rule.substr(1));
   }
@@ -145,10 +152,22 @@ Async<> config_rewrite(GatewaySession& session, ClientRequest& request) {
 Async<> config_set(GatewaySession& session, ClientRequest& request) {
   const CommandArgs args = request.args;
   if (args.size() % 2 != 0) co_return session.replies.error(errors::kSyntax);
+  // The password is that of the user "default", which is one for all ports of a Holdfast.
+  const Options& options = session.nodes.options();
+  const bool shares_password =
+      options.resp_shared_users && (session.nodes.are_holdfast() || !session.nodes.knows_shape());
+  bool has_own = false, has_password = false;
   for (size_t i = 2; i < args.size(); i += 2) {
-    if (is_gateways_own(find_option(args[i]), session.nodes.options()))
-      co_return set_own(session, args);
+    if (shares_password && names_password(args[i])) {
+      has_password = true;
+    } else if (is_gateways_own(find_option(args[i]), options)) {
+      has_own = true;
+    }
   }
+  if (has_own && has_password) {
+    co_return refuse_config(session, "requirepass", "it is shared: set it in a command of its own");
+  }
+  if (has_own) co_return set_own(session, args);
   co_await share(session, request);
 }
 

@@ -2,7 +2,9 @@
 // resp/acl/acl_user.h; closing clients and the file's I/O are the server's (resp/acl/access.cc).
 #include <algorithm>
 #include <ranges>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "base/random.h"
 #include "base/sha.h"
@@ -12,6 +14,7 @@
 #include "server/commands/config.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/gateways/passed_change.h"
 #include "server/server.h"
 #include "server/session.h"
 
@@ -43,19 +46,43 @@ void acl_list(CommandContext& c) {
   }
 }
 
+// A change that leaves the user as it is needs no other node. So it can be repeated at each.
 void set_user(CommandContext& c) {
-  fail_if(c, c.server.front().access().set_user(c.args[2], c.args.subspan(3), c.client));
+  Access& access = c.server.front().access();
+  const AclUser* before = access.acl().find(c.args[2]);
+  Acl trial(c.server.commands());
+  trial.set_all_channels_by_default(c.options().resp_acl_all_channels);
+  if (before != nullptr) trial.put(*before);
+  const std::string error = trial.set_user(c.args[2], c.args.subspan(3));
+  if (!error.empty()) return fail_if(c, error);
+  const AclUser& after = *trial.find(c.args[2]);
+  const bool changes = before == nullptr || before->describe() != after.describe();
+  const bool shuts_out = before != nullptr && before->enabled() && !after.enabled();
+  if (!changes || !is_passed_on(c, c.args[2], shuts_out)) {
+    return fail_if(c, access.set_user(c.args[2], c.args.subspan(3), c.client));
+  }
+  const std::vector<std::string> words(c.args.begin() + 2, c.args.end());
+  pass_on(c, [&access, &client = c.client, words](ReplyWriter& reply, bool is_shared) {
+    const std::vector<std::string_view> rules(words.begin() + 1, words.end());
+    const std::string why = is_shared ? "" : access.set_user(words[0], rules, client);
+    why.empty() ? reply.ok() : reply.error("ERR " + why);
+  });
 }
 
 void delete_users(CommandContext& c) {
+  Access& access = c.server.front().access();
+  std::set<std::string> names;
   for (const std::string_view name : c.args.subspan(2)) {
     if (name == "default") return c.fail("ERR The 'default' user cannot be removed");
+    if (access.acl().find(name) != nullptr) names.emplace(name);
   }
-  int64_t deleted = 0;
-  for (const std::string_view name : c.args.subspan(2)) {
-    deleted += c.server.front().access().delete_user(name, c.client) ? 1 : 0;
-  }
-  c.reply.integer(deleted);
+  // The primary leaves out a user that only this node has.
+  const auto finish = [&access, &client = c.client, names](ReplyWriter& reply, bool) {
+    for (const std::string& name : names) access.delete_user(name, client);
+    reply.integer(std::ssize(names));
+  };
+  const auto is_passed = [&c](const std::string& name) { return is_passed_on(c, name, true); };
+  std::ranges::any_of(names, is_passed) ? pass_on(c, finish) : finish(c.reply, false);
 }
 
 void reply_selector(CommandContext& c, const AclSelector& selector) {

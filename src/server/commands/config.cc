@@ -13,12 +13,14 @@
 #include "base/log.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
+#include "resp/acl/revoked.h"
 #include "resp/command_table.h"
 #include "resp/facts.h"
 #include "server/cluster_admin.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/gateways/passed_change.h"
 #include "server/server.h"
 #include "store/glob.h"
 
@@ -51,6 +53,8 @@ bool holds_already(const OptionSpec& option, const Options& options, std::string
 bool is_address(const OptionSpec& option) {
   return option.name == "resp.bind" || option.name == "resp.port" || option.name == "tls.port";
 }
+
+bool is_password(const OptionSpec& option) { return option.name == "resp.password"; }
 
 // What a server is a member of, and how it shows that.
 bool is_membership(const OptionSpec& option) {
@@ -172,10 +176,34 @@ bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
   return true;
 }
 
+// Whether that password would change the shared user "default".
+bool changes_shared_password(CommandContext& c, const std::string& password) {
+  if (!is_passed_on(c, "default", false)) return false;
+  const AclUser& user = c.server.front().access().acl().default_user();
+  return password.empty() ? !user.no_password()
+                          : user.passwords() != std::vector{password_hash(password)};
+}
+
+void share_password(CommandContext& c, const ConfigChange& change) {
+  if (c.argc() > 4) {
+    return c.fail(setting_refusal(change.name, "it is shared: set it in a command of its own"));
+  }
+  pass_on(c, [&server = c.server, option = change.option, password = std::string(change.value)](
+                 ReplyWriter& reply, bool) {
+    server.options().resp_password = password;
+    server.apply_setting(*option);
+    reply.ok();
+  });
+}
+
 void config_set(CommandContext& c) {
   Changes changes;
   Options changed = c.options();
   if (!try_changes(c, &changes, &changed)) return;
+  if (const ConfigChange* password = find_of(changes, is_password);
+      password != nullptr && changes_shared_password(c, changed.resp_password)) {
+    return share_password(c, *password);
+  }
   if (!change_group(c, changes, changed)) return;
   const ConfigChange* secures = find_of(changes, is_secured);
   const auto& change_tls = c.server.hooks().change_tls;

@@ -201,10 +201,6 @@ constexpr Remedy kRemedies[] = {
     {"not-ready", "commands of clients wait: ",
      "Start the nodes that are down, or check that the gateway reaches them and has their "
      "password."},
-    {"password", "holds only at this gateway",
-     "To change it everywhere, send ACL SETUSER default resetpass >PASSWORD. To keep it here, put "
-     "it "
-     "into the gateway's file and restart the gateway."},
     {"password", "resp.password has no effect",
      "To go by the files, send SHARE DROP requirepass to a gateway. To keep the shared password, "
      "put it into resp.password."},

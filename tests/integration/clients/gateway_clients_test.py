@@ -42,7 +42,7 @@ def group_port():
 
 @functools.cache
 def cluster_port():
-    """The gateway has a password of its own, so a client that fails to log in can do nothing."""
+    """The user default has a password, so a client that fails to log in can do nothing."""
     cluster = running.enter_context(
         Cluster(STEADY, coordinators=1, gateways=1, shards=3, replicas=1))
     cluster.whole()

@@ -279,19 +279,12 @@ def test_a_shared_password_holds_everywhere_is_reported_and_can_be_dropped():
             check_equal("SHARE DROP" in " ".join(status.split()), word == "shared", status)
 
 
-def test_a_password_of_one_gateway_is_reported_and_a_shared_one_is_not_dropped_for_none():
-    def status():
-        return run("env", "HOLDFAST_PASSWORD=word", BINARY, "status", "--port", cluster.ports["g1"],
-                   expect=None)
-
+def test_a_shared_password_is_not_dropped_for_none():
     with Cluster(*PATIENT, coordinators=1, storage=1, replicas=1, gateways=1) as cluster:
         cluster.whole()
         with connect(cluster.ports["g1"]) as c:
             c("SET", "k", 1)
             c("CONFIG", "SET", "requirepass", "word")
-            check("only at this gateway" in status(), status())
-            c("ACL", "SETUSER", "default", "resetpass", ">word")
-            check("only at this gateway" not in status(), status())
             check("without a password" in c.error("SHARE", "DROP", "requirepass"), "dropped")
 
 
@@ -446,14 +439,18 @@ def test_a_node_does_not_save_what_the_shared_state_would_undo():
         users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")
         users.write_text("")
         config.write_text("log.format: text\n")
-        with Server(f"resp.acl_file={users}", config=config) as server, server.client() as c:
+        with Server(f"resp.acl_file={users}", config=config) as server, server.client() as c, \
+                Server() as source:
             c("SHARE", "ACL", "SETUSER", "app", "on", ">pw", "~a*", "+@read")
             c("SHARE", "CONFIG", "SET", "slowlog-max-len", 11)
             check_equal([c("ACL", "SAVE"), c("CONFIG", "REWRITE")], ["OK", "OK"])
             c("CONFIG", "SET", "slowlog-max-len", 33)
             check("slowlog.max_len is shared" in c.error("CONFIG", "REWRITE"), "a setting")
+            c("REPLICAOF", "127.0.0.1", source.port)  # Only now does a change stay at the node.
             c("ACL", "DELUSER", "app")
             check("'app' is shared" in c.error("ACL", "SAVE"), "a user")
+            wait_for("the copy", lambda: b"master_link_status:up" in c("INFO", "replication"))
+            c("REPLICAOF", "NO", "ONE")
             c("SHARE", "ACL", "DELUSER", "app")
             check_equal(c("ACL", "SAVE"), "OK")
 

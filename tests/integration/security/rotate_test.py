@@ -216,13 +216,12 @@ def test_no_file_or_command_revives_a_password():
         with logged_in(server.client(), "new") as c:
             for command in (("SHARE", "DROP", "requirepass"),
                             ("SHARE", "CONFIG", "SET", "requirepass", "old"),
-                            ("SHARE", "ACL", "SETUSER", "default", ">old")):
+                            ("SHARE", "ACL", "SETUSER", "default", ">old"),
+                            ("ACL", "SETUSER", "default", ">old")):
                 check("revoked" in c.error(*command), command)
             check("without a password" in c.error("SHARE", "ACL", "REVOKE", "default",
                                                   hash_of("new")), "the last one")
             check("64 characters" in c.error("SHARE", "ACL", "REVOKE", "default", "new"), "no hash")
-            c("ACL", "SETUSER", "default", ">old")
-            check(not accepts(server.client(), "old"), "a change at the node itself")
         check(hash_of("old") not in server.log(), "a hash in the log")
         check("has been revoked" in tool(where, "new", "rotate", "--port", port, "--password-file",
                                          "-", input=b"old", status=64), "a rotation back")
