@@ -133,7 +133,7 @@ ExitCode run_check(const RunCommand& command) {
     if (!planned.ok()) return fail(ExitCode::kConfig, planned.message());
   }
   RealDisk disk;
-  const Status data = check_redis_data(disk, config.value());
+  const Status data = check_redis_data(disk, config.value().options);
   if (!data.ok()) config.value().warnings.push_back(data.message());
   const std::string shared = take_shared(disk, &config.value());
   std::fputs((format_config(config.value()) + shared).c_str(), stdout);

@@ -211,7 +211,7 @@ int run(const RunCommand& command) {
     return fail(ExitCode::kOsError, message, log);
   }
   RealDisk disk;
-  if (const Status lacks = check_redis_data(disk, config.value()); !lacks.ok() && !command.empty) {
+  if (const Status lacks = check_redis_data(disk, options); !lacks.ok() && !command.empty) {
     return fail(ExitCode::kConfig, lacks.message(), log);
   }
   if (const std::string left = redis_data_beside(disk, options); !left.empty()) {

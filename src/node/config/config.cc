@@ -234,9 +234,8 @@ std::string redis_data_beside(Disk& disk, const Options& options) {
   return found == names.end() ? std::string() : options.data_dir + "/" + *found;
 }
 
-Status check_redis_data(Disk& disk, const Config& config) {
-  const Options& options = config.options;
-  if (!config.of_redis || options.engine_type == EngineType::kMem) return {};
+Status check_redis_data(Disk& disk, const Options& options) {
+  if (options.engine_type == EngineType::kMem) return {};
   const std::string found = redis_data_beside(disk, options);
   if (found.empty()) return {};
   return Status::invalid(

@@ -68,7 +68,7 @@ Status check_role(const Options& options);
 std::string redis_data_beside(Disk& disk, const Options& options);
 // Who takes the place of a Redis must not begin without its data unless that is wanted. The refusal
 // says what to do.
-Status check_redis_data(Disk& disk, const Config& config);
+Status check_redis_data(Disk& disk, const Options& options);
 
 // conf/reference.yaml: every option of the table, explained, with its default.
 std::string reference_yaml();

@@ -7,6 +7,18 @@ from fixtures.harness import Client, Server, check, check_equal, main, run, wait
 from fixtures.reference import Redis
 
 
+class EmptyServer(Server):
+    def command(self):
+        return [*super().command(), "--empty"]
+
+
+@pytest.mark.parametrize("name", ["dump.rdb", "appendonly.aof", "appendonlydir"])
+def test_no_empty_server_starts_beside_the_data_of_redis(tmp_path, name):
+    (tmp_path / name).touch()
+    said = holdfast("--dir", tmp_path, "--port", 0, status=78, timeout=20)
+    check("--empty" in said and f"holdfast import {tmp_path / name}" in said, said)
+
+
 @pytest.mark.parametrize("command, processes", [("SAVE", 1), ("BGSAVE", 2)])
 def test_the_last_files_of_redis_are_renamed(tmp_path, command, processes):
     data = tmp_path / "data"
@@ -15,7 +27,7 @@ def test_the_last_files_of_redis_are_renamed(tmp_path, command, processes):
         c("SAVE")
     dump = (data / "dump.rdb").read_bytes()
     shutil.copy(__file__, data / "dump.rdb.old")
-    with Server(f"machine.processes={processes}", directory=tmp_path) as server, \
+    with EmptyServer(f"machine.processes={processes}", directory=tmp_path) as server, \
             server.client() as c:
         wait_for(command, lambda: c(command))
         check(not (data / "dump.rdb").exists(), "the dump")
