@@ -13,12 +13,14 @@
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
 #include "options/client_listeners.h"
+#include "options/node_secret.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
 #include "resp/acl/acl.h"
 #include "resp/acl/hidden_password.h"
 #include "resp/command_table.h"
 #include "server/all_commands.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 namespace {
@@ -50,6 +52,12 @@ Status check_certificates(const Options& node) {
         options.cert_file, host));
   }
   return {};
+}
+
+// A damaged file is no reason to refuse: the server takes the state from its log then.
+Status check_shared_passwords(Disk& disk, const Options& options) {
+  const Result<SharedState> shared = SharedKeeper::read(disk, options.data_dir);
+  return shared.ok() && shared.value().has_passwords() ? check_secret(options) : Status();
 }
 
 // Puts the shared settings of data.dir into `config`, as the server would. Returns comments that
@@ -133,6 +141,8 @@ ExitCode run_check(const RunCommand& command) {
     if (!planned.ok()) return fail(ExitCode::kConfig, planned.message());
   }
   RealDisk disk;
+  const Status secret = check_shared_passwords(disk, config.value().options);
+  if (!secret.ok()) return fail(ExitCode::kConfig, secret.message());
   const Status data = check_redis_data(disk, config.value().options);
   if (!data.ok()) config.value().warnings.push_back(data.message());
   const std::string shared = take_shared(disk, &config.value());

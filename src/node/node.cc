@@ -17,6 +17,7 @@
 #include "node/cluster/storage_role.h"
 #include "node/config/config.h"
 #include "node/machine/machine_node.h"
+#include "options/node_secret.h"
 #include "options/option_table.h"
 #include "replica/replica.h"
 #include "server/metrics/server_metrics.h"
@@ -325,6 +326,9 @@ Status Node::make_server() {
   if (!users.ok()) return users;
   shared_->draw_key(options_);
   shared_->load();
+  if (shared_->state().has_passwords()) {
+    if (Status secret = check_secret(options_); !secret.ok()) return secret;
+  }
   return server_->listen();
 }
 

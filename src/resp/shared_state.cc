@@ -29,6 +29,10 @@ void read_entries(Reader& in, SharedState::Entries* entries) {
 
 }  // namespace
 
+bool SharedState::has_passwords() const {
+  return std::ranges::any_of(users, [](const auto& user) { return user.second.contains(" #"); });
+}
+
 std::string SharedState::encode() const {
   std::string out;
   put_fixed(out, kSharedVersion);

@@ -36,6 +36,7 @@ struct SharedState {
   Entries users;     // The rules of each, as ACL LIST shows them. Empty: the user is deleted.
   Entries settings;  // By Holdfast's name, or by Redis's where Holdfast has none.
 
+  bool has_passwords() const;
   bool has_old_key() const { return !key.empty() && !key.starts_with(kVoidKey); }
   std::string encode() const;
   // Nothing if the bytes are not a whole state.

@@ -81,8 +81,7 @@ Status ClusterAgent::check(const Options& options) {
                            " bytes; allowed: at most " + std::to_string(NodeReport::kMaxAddress));
   }
   if (const Status announced = check_announced(options); !announced.ok()) return announced;
-  if (const Status durable = check_durable(options); !durable.ok()) return durable;
-  return check_secret(options, listen.value().host);
+  return check_durable(options);
 }
 
 ReplicaOptions ClusterAgent::replica_options() const {

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "node/belonging/label.h"
+#include "options/node_secret.h"
 #include "replica/replica.h"
 #include "replica/required_format.h"
 
@@ -35,13 +36,6 @@ bool grows(const Options& options) {
   return options.mode != Mode::kCoordinator && options.cluster_first_nodes != 0;
 }
 
-// Encrypted links stand in for the secret, because each side then needs a certificate.
-bool is_open_to_any_node(const Options& options, const std::string& host) {
-  if (host == "localhost" || Address::tcp(host, 0).is_loopback()) return false;
-  if (options.tls.links == Demand::kYes) return false;
-  return options.cluster_secret.empty() || !options.cluster_require_secret;
-}
-
 }  // namespace
 
 Status check_durable(const Options& options) {
@@ -57,18 +51,6 @@ Status check_durable(const Options& options) {
   return {};
 }
 
-Status check_secret(const Options& options, const std::string& host) {
-  const bool has_logins =
-      !options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty();
-  if (!has_logins || !options.cluster_require_secret || !is_open_to_any_node(options, host)) {
-    return {};
-  }
-  return Status::invalid(
-      "cluster.secret: empty, so anyone who reaches the port for nodes could read and write all "
-      "data without a password. Give all nodes one secret, such as that of `openssl rand -hex 32`. "
-      "To add it one node at a time, also set cluster.require_secret: no until all have it");
-}
-
 Group::Group(const NodeSystem& system, const Options& options,
              const std::vector<GroupMember>& members)
     : system_(system), reactor_(system.reactor), options_(options), members_(members) {}
@@ -81,8 +63,7 @@ Status Group::check(const Options& options, const std::vector<GroupMember>& memb
                            " is not among " + std::string(key) +
                            "; allowed: the number of one of them");
   }
-  if (const Status durable = check_durable(options); !durable.ok()) return durable;
-  return check_secret(options, own->host);
+  return check_durable(options);
 }
 
 ReplicaOptions Group::replica_options() const {
@@ -163,7 +144,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
     peers_->set_busy_epoch(shard_->replica()->core().may_lead_from());
     peers_->flush();
   }));
-  if (is_open_to_any_node(options_, own.host)) {
+  if (is_open_to_any_node(options_)) {
     log_warning("members are believed without proof; set cluster.secret, and require it");
   }
   return {};

@@ -138,8 +138,6 @@ class Group final : public Peering {
 
 // Of a node that others count on: what is wrong with the options that say how it keeps data.
 Status check_durable(const Options& options);
-// Refuses settings by which clients need a password, while any host could join at `host` as a node.
-Status check_secret(const Options& options, const std::string& host);
 // What connects to a node; see GroupPeer.
 GroupPeer group_peer(const PeerNet& peers, NodeId node);
 

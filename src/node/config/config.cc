@@ -17,6 +17,7 @@
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
 #include "options/client_listeners.h"
+#include "options/node_secret.h"
 #include "options/redis_settings.h"
 #include "resp/acl/hidden_password.h"
 
@@ -200,6 +201,9 @@ Status check_role(const Options& options) {
     return Status::invalid(
         std::string(options.sentinel_port != 0 ? "sentinel.port" : "gateway.read_port") +
         ": it is a port of the gateway, so set gateway.port too");
+  }
+  if (!options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty()) {
+    if (Status secret = check_secret(options); !secret.ok()) return secret;
   }
   switch (options.mode) {
     case Mode::kStorage:

@@ -8,6 +8,7 @@
 
 #include "base/random.h"
 #include "base/sha.h"
+#include "options/node_secret.h"
 #include "resp/client_line.h"
 #include "resp/facts.h"
 #include "resp/help.h"
@@ -56,6 +57,7 @@ void set_user(CommandContext& c) {
   const std::string error = trial.set_user(c.args[2], c.args.subspan(3));
   if (!error.empty()) return fail_if(c, error);
   const AclUser& after = *trial.find(c.args[2]);
+  if (!after.passwords().empty() && !may_have_password(c, c.options())) return;
   const bool changes = before == nullptr || before->describe() != after.describe();
   const bool shuts_out = before != nullptr && before->enabled() && !after.enabled();
   if (!changes || !is_passed_on(c, c.args[2], shuts_out)) {
@@ -245,6 +247,12 @@ void reply_denials(const AclLog& log, int64_t count, int64_t now_ms, ReplyWriter
   const auto shown = log.entries() | std::views::take(std::max<int64_t>(count, 0));
   reply.array(shown.size());
   for (const AclLog::Entry& entry : shown) reply_denial(entry, now_ms, reply);
+}
+
+bool may_have_password(CommandContext& c, const Options& options) {
+  const Status secret = check_secret(options);
+  if (!secret.ok()) c.fail("ERR " + secret.message());
+  return secret.ok();
 }
 
 bool may_run(CommandContext& c, std::span<const std::string_view> args) {

@@ -200,8 +200,14 @@ void config_set(CommandContext& c) {
   Changes changes;
   Options changed = c.options();
   if (!try_changes(c, &changes, &changed)) return;
-  if (const ConfigChange* password = find_of(changes, is_password);
-      password != nullptr && changes_shared_password(c, changed.resp_password)) {
+  const ConfigChange* password = find_of(changes, is_password);
+  const bool has_password =
+      !changed.resp_password.empty() || c.server.front().access().shared().has_passwords();
+  if (has_password && (password != nullptr || find_of(changes, is_membership) != nullptr) &&
+      !may_have_password(c, changed)) {
+    return;
+  }
+  if (password != nullptr && changes_shared_password(c, changed.resp_password)) {
     return share_password(c, *password);
   }
   if (!change_group(c, changes, changed)) return;

@@ -26,6 +26,10 @@ bool check_config_set(CommandContext& c, SharedState::Entries* settings);
 bool keeps_shared_users(CommandContext& c);
 bool keeps_shared_settings(CommandContext& c);
 
+// For a command that gives a user a password. False, and the error is replied, if a node with these
+// options would need cluster.secret for that.
+bool may_have_password(CommandContext& c, const Options& options);
+
 // The reply to ACL LOG.
 void reply_denials(const AclLog& log, int64_t count, int64_t now_ms, ReplyWriter& reply);
 // For a command that does the work of another. False, and the error is replied, unless the client's

@@ -90,6 +90,7 @@ bool log_change(CommandContext& c, const SharedState& before, SharedState state)
 // Each process makes the user of this text, so it must give all of them these very rights.
 bool put_user(CommandContext& c, SharedState* state, const AclUser& user) {
   if (const std::string why = user.why_not_kept(); !why.empty()) return refuse(c, "ERR " + why);
+  if (!user.passwords().empty() && !may_have_password(c, c.options())) return false;
   for (const AclSelector& selector : user.selectors()) {
     const std::string rule = selector.rule_newer_than(c.shard().engine().info().format);
     if (rule.empty()) continue;

@@ -5,9 +5,11 @@ import subprocess
 
 import pytest
 
-from fixtures.harness import BINARY, Server, base_port, check, check_equal, free_ports, main, run
-from fixtures.slips import (KEYS, SECRET, count, deployment, door, everyone, lone_gateway,
-                            wait_for_status, write)
+from fixtures.backups import holdfast
+from fixtures.harness import BINARY, Server, base_port, check, check_equal, main, run
+from fixtures.namespaces import in_namespaces
+from fixtures.slips import (KEYS, SECRET, count, deployment, door, everyone, for_reply,
+                            lone_gateway, wait_for_status, write)
 
 ROLES = {
     "member": ["cluster.replication=raft", "cluster.node=1", "cluster.members=1={}:7401/6380"],
@@ -30,17 +32,25 @@ def test_a_password_needs_a_secret_beyond_loopback(role):
     check_equal(complaint("127.0.0.2", "resp.password=word"), "")
 
 
-def test_no_password_is_saved_that_the_next_start_would_refuse(tmp_path):
-    link, port = free_ports(2)
-    config = tmp_path / "member.yaml"
-    config.write_text("cluster.replication: raft\n")
-    with Server("cluster.node=1", f"cluster.members=1=0.0.0.0:{link}/{port}", f"resp.port={port}",
-                config=config) as server:
+@in_namespaces
+def test_a_password_that_is_in_no_file_needs_the_secret_too():
+    run("ip", "address", "add", "10.0.0.1/32", "dev", "lo")
+    with Server("cluster.replication=raft", "cluster.node=1", "resp.port=6380", "gateway.port=6379",
+                "cluster.members=1=10.0.0.1:7401/6380", "resp.bind=127.0.0.1 10.0.0.1") as server:
         server.wait_admitted()
-        with server.client() as c:
-            c("CONFIG", "SET", "requirepass", "word")
-            check("cluster.secret" in c.error("CONFIG", "REWRITE"), "the advice")
+        for port in 6379, 6380:
+            for command in ("CONFIG", "SET", "requirepass", "word"), ("ACL", "SETUSER", "a", ">b"):
+                check("cluster.secret: empty" in str(for_reply(port, *command)), (port, command))
         server.stop()
+        server.sets.append("cluster.require_secret=no")
+        server.start()
+        check_equal(for_reply(6379, "CONFIG", "SET", "requirepass", "word"), "OK")
+        server.stop()
+        server.sets.pop()
+        for tool in [], ["check"]:
+            said = holdfast(*tool, *server.command()[1:], status=78, timeout=20)
+            check("cluster.secret: empty" in said + server.log(), said)
+        server.sets.append(SECRET)
         server.start()
 
 
