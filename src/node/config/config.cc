@@ -160,6 +160,7 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
   read_file_text(text, &draft);
   read_environment(environment, &draft);
   for (const std::string& each : overrides) override_with(each, &draft);
+  report_unused_variables(environment, &draft);
   const Options& options = draft.options();
   if (environment.contains("HOLDFAST_PASSWORD") && options.resp_password.empty() &&
       options.resp_acl_file.empty() && options.users.empty()) {

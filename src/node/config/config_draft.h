@@ -103,5 +103,7 @@ bool is_redis_conf(std::string_view text);
 void read_redis_config(std::string_view text, const std::string& name, ConfigDraft* draft);
 void read_yaml_config(std::string_view text, ConfigDraft* draft);
 void read_environment(const Environment& environment, ConfigDraft* draft);
+// Judges the variables that are empty or mistyped. REQUIRES: all options are set.
+void report_unused_variables(const Environment& environment, ConfigDraft* draft);
 
 }  // namespace holdfast

@@ -2,13 +2,16 @@
 //
 // Not every HOLDFAST_ variable is an option. Tools and tests have variables of their own, and
 // Kubernetes adds several for each service whose name begins with "holdfast". So an unknown name
-// is never an error, and gets a warning only if it looks like an attempt at an option.
+// counts only if it looks like an attempt at an option. It is an error if the server would then
+// keep its data elsewhere or be more open than was meant, and otherwise gets a warning.
 #include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
+#include <optional>
 
+#include "base/assert.h"
 #include "node/config/config_draft.h"
 #include "node/config/typed.h"
 
@@ -33,40 +36,80 @@ bool describes_a_service(std::string_view name, std::string_view value) {
          (name.ends_with("_PORT") && value.find("://") != value.npos);
 }
 
-void report_if_mistyped(const std::string& name, ConfigDraft* draft) {
-  const std::string warning = shown_key(name) + " is not an option and is ignored; ";
-  // A server that ignored its password would be open.
-  const auto suggest = [&](const std::string& meant) {
-    const std::string question = "did you mean " + meant + "?";
-    if (!meant.starts_with(variable_of("resp.password"))) return draft->warn(warning + question);
-    draft->error(shown_key(name) + " is not an option; " + question);
-  };
-  std::vector<std::string> variables;
+const OptionSpec* option_set_by(std::string_view name) {
+  const auto table = option_table();
+  const auto found =
+      std::ranges::find_if(table, [name](const OptionSpec& o) { return sets(name, o); });
+  return found == table.end() ? nullptr : &*found;
+}
+
+bool guards_data_or_logins(const OptionSpec& option) {
+  constexpr std::string_view kGuards[] = {"data.dir",   "resp.password", "resp.acl_file",
+                                          "resp.plain", "http.password", "cluster.secret",
+                                          "tls.links"};
+  return std::ranges::contains(kGuards, option.name);
+}
+
+std::string without_underscores(std::string name) {
+  std::erase(name, '_');
+  return name;
+}
+
+// The variable that `name` looks like; empty if none is near; nothing if it is no attempt at one.
+std::optional<std::string> variable_meant(const std::string& name) {
+  constexpr std::string_view kPlaces[] = {"DATA", "DATA_PATH", "DATA_DIRECTORY", "DATA_FOLDER"};
+  std::string_view typed = std::string_view(name).substr(kPrefix.size());
+  if (std::ranges::contains(kPlaces, typed)) return variable_of("data.dir");
+  std::vector<std::string> words;  // The prefix is left out: it would make any two look alike.
   bool in_section = false;
   for (const OptionSpec& option : option_table()) {
-    variables.push_back(variable_of(option.name));
-    if (!option.redis_name.empty() && name == variable_of(option.redis_name)) {
-      return suggest(variables.back());
+    const std::string variable = variable_of(option.name);
+    words.push_back(variable.substr(kPrefix.size()));
+    for (const std::string_view suffix : {std::string_view(), kFileSuffix}) {
+      const auto is_like = [&](std::string_view other) {
+        return !other.empty() &&
+               without_underscores(name) == without_underscores(variable_of(other).append(suffix));
+      };
+      if (is_like(option.name) || is_like(option.redis_name)) return variable + std::string(suffix);
     }
     const size_t dot = option.name.find('.');
     if (dot == std::string_view::npos) continue;
     in_section = in_section || name.starts_with(variable_of(option.name.substr(0, dot + 1)));
   }
-  if (!in_section) return;
-  // The prefix is left out: it would make any two names look alike.
-  std::vector<std::string_view> words;
-  words.reserve(variables.size());
-  for (const std::string_view variable : variables)
-    words.push_back(variable.substr(kPrefix.size()));
-  std::string_view typed = std::string_view(name).substr(kPrefix.size());
-  std::string nearest(nearest_word(typed, words));
+  if (!in_section) return std::nullopt;
+  const std::vector<std::string_view> views(words.begin(), words.end());
+  std::string nearest(nearest_word(typed, views));
   if (typed.ends_with(kFileSuffix) && !nearest.ends_with(kFileSuffix)) {
     typed.remove_suffix(kFileSuffix.size());
-    nearest = nearest_word(typed, words);
+    nearest = nearest_word(typed, views);
     if (!nearest.empty()) nearest += kFileSuffix;
   }
-  if (nearest.empty()) return draft->warn(warning + "'holdfast reference' lists all options");
-  suggest(variable_of(nearest));
+  return nearest.empty() ? nearest : variable_of(nearest);
+}
+
+// A script may have a variable of its own, and pass it on, as in --dir "$HOLDFAST_DIR".
+void report_if_mistyped(const std::string& name, std::string_view value, ConfigDraft* draft) {
+  const std::optional<std::string> meant = variable_meant(name);
+  if (!meant) return;
+  const std::string warning = shown_key(name) + " is not an option and is ignored; ";
+  if (meant->empty()) return draft->warn(warning + "'holdfast reference' lists all options");
+  const std::string question = "did you mean " + *meant + "?";
+  const OptionSpec* option = option_set_by(*meant);
+  HF_ASSERT(option != nullptr);
+  const bool is_obeyed = draft->is_set(option->name) && option->get(draft->options()) == value;
+  if (!guards_data_or_logins(*option) || is_obeyed) return draft->warn(warning + question);
+  draft->error(shown_key(name) + " is not an option; " + question);
+}
+
+// Templates leave a variable empty when they have no value for it. That must not remove what the
+// configuration file has set, nor leave the server without its password or its directory.
+void report_empty(const std::string& name, const OptionSpec& option, ConfigDraft* draft) {
+  const bool is_needed = option.name == "resp.password" || option.name == "data.dir";
+  if (is_needed && !draft->is_set(option.name)) {
+    draft->error(name + " is empty; give it a value, or unset it");
+  } else if (must_not_be_empty(option)) {
+    draft->warn(name + " is empty and is ignored");
+  }
 }
 
 }  // namespace
@@ -102,21 +145,9 @@ void read_environment(const Environment& environment, ConfigDraft* draft) {
   std::map<const OptionSpec*, std::string> set_by;
   for (const auto& [name, text] : environment) {
     const std::string_view value = without_line_ends(text);
-    if (describes_a_service(name, value)) continue;
-    const auto table = option_table();
-    const auto found =
-        std::ranges::find_if(table, [&key = name](const OptionSpec& o) { return sets(key, o); });
-    if (found == table.end()) {
-      report_if_mistyped(name, draft);
-      continue;
-    }
+    const OptionSpec* found = option_set_by(name);
+    if (found == nullptr || value.empty() || describes_a_service(name, value)) continue;
     const OptionSpec& option = *found;
-    // Templates leave a variable empty when they have no value for it. That must not remove a
-    // password that the configuration file has set.
-    if (value.empty()) {
-      if (must_not_be_empty(option)) draft->warn(name + " is empty and is ignored");
-      continue;
-    }
     if (const auto [first, is_new] = set_by.emplace(&option, name); !is_new) {
       draft->error(name + ": " + first->second + " is set too; keep only one of them");
       continue;
@@ -125,6 +156,18 @@ void read_environment(const Environment& environment, ConfigDraft* draft) {
                               ? draft->set_external(option, value, name)
                               : draft->set_from_file(option, value, name);
     if (!status.ok()) draft->error(name + ": " + status.message());
+  }
+}
+
+void report_unused_variables(const Environment& environment, ConfigDraft* draft) {
+  for (const auto& [name, text] : environment) {
+    const std::string_view value = without_line_ends(text);
+    if (describes_a_service(name, value)) continue;
+    if (const OptionSpec* option = option_set_by(name); option == nullptr) {
+      report_if_mistyped(name, value, draft);
+    } else if (value.empty()) {
+      report_empty(name, *option, draft);
+    }
   }
 }
 

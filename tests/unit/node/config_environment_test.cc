@@ -87,6 +87,26 @@ TEST_CASE("environment: a likely mistake gets a warning") {
   CHECK(config.warnings == Strings{"HOLDFAST_RESP_PASSWORD is empty and is ignored"});
 }
 
+TEST_CASE("environment: a mistake that would misplace data or open the server is refused") {
+  for (const auto& [name, meant] : Environment{{"HOLDFAST_DIR", "DATA_DIR"},
+                                               {"HOLDFAST_DATADIR", "DATA_DIR"},
+                                               {"HOLDFAST_DATA_PATH", "DATA_DIR"},
+                                               {"HOLDFAST_ACLFILE", "RESP_ACL_FILE"},
+                                               {"HOLDFAST_REQUIREPASS_FILE", "RESP_PASSWORD_FILE"},
+                                               {"HOLDFAST_CLUSTER_SECRT", "CLUSTER_SECRET"}}) {
+    CHECK(errors({{name, "x"}}) ==
+          name + " is not an option; did you mean HOLDFAST_" + meant + "?");
+  }
+  CHECK(good({{"HOLDFAST_DIR", "x"}}, {"--dir=x"}).options.data_dir == "x");
+  CHECK(errors({{"HOLDFAST_DIR", "x"}, {"HOLDFAST_DATA_DIR", "y"}}) != "");
+  for (const std::string name :
+       {"HOLDFAST_RESP_PASSWORD", "HOLDFAST_RESP_PASSWORD_FILE", "HOLDFAST_DATA_DIR"}) {
+    CHECK(errors({{name, ""}}) == name + " is empty; give it a value, or unset it");
+    CHECK(errors({{name, ""}}, {"--password=word", "--dir=x"}) == "");
+  }
+  CHECK(errors({{"HOLDFAST_PORT", "6380"}, {"HOLDFAST_SOURCE_PASSWORD", ""}}) == "");
+}
+
 TEST_CASE("secret files: a space at the end stays, with a warning") {
   const ScratchDirectory scratch;
   const std::string path = scratch.path() + "/secret";
