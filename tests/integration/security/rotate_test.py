@@ -106,6 +106,8 @@ def rotate_and_rebuild(shape, ports, processes):
         check_equal(moved.pipeline([("MULTI",), ("SET", "k", "after"), ("EXEC",)])[-1], ["OK"])
         check_equal((takers(first), takers(second)), ([], everywhere))
         check("still in the file" not in said, said)
+        wait_for("status without a password, which asks the other machines too",
+                 lambda: "all is well" in site.shell("ssh 10.0.0.1 sudo holdfast status"))
         files = list(site.directory.glob("*/etc/holdfast/*[0-9].yaml"))
         check(files and all(second in file.read_text() for file in files), "the machines' files")
         said = site.shell(f"{authority}\nHOLDFAST_PASSWORD={first} holdfast rotate --revoke "
@@ -274,6 +276,17 @@ def test_a_gateway_hears_of_the_revocation_of_its_own_login():
         rotate_to("new", server.directory, "old", server.port)
         check(not accepts(lone.client(), "old"), "no client has shown it the new password")
         check_equal(logged_in(lone.client(), "new")("GET", "k"), b"v")
+
+
+def test_a_rotation_without_a_remark_is_finished():
+    with Server("resp.password=old") as server:
+        # This is all that the first step of 0.3.0 leaves.
+        logged_in(server.client(), "old")("SHARE", "ACL", "SETUSER", "default", ">new")
+        (server.directory / "holdfast-password").write_text("new\n")
+        said = tool(server.directory, "old", "rotate", "--port", server.port)
+        check("A rotation is under way" in said, said)
+        tool(server.directory, "old", "rotate", "--revoke", "--port", server.port)
+        check_equal([accepts(server.client(), word) for word in ("old", "new")], [False, True])
 
 
 def test_the_list_of_revoked_passwords_is_bounded():
