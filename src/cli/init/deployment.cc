@@ -110,6 +110,7 @@ NodeFile common_settings(const Deployment& all, const Site& site, std::string_vi
     file.add("tls.ca_file", "/etc/holdfast/ca.crt");
     file.add("tls.clients", "no");
     file.add("tls.links", "yes");
+    // This is only for REPLICAOF and MIGRATE, and the Redis that is moved in usually has no TLS.
     file.add("tls.replication", "no");
     file.add("tls.check_names", "yes");
   }
