@@ -14,6 +14,7 @@
 #include "resp/acl/hidden_password.h"
 #include "resp/largest_clients.h"
 #include "resp/protocol/reply_framer.h"
+#include "server/metrics/health.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/memory_report.h"
 #include "server/metrics/notice_figures.h"
@@ -349,7 +350,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   }
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
-    t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
+    t.line("readiness", readiness(why));
     if (!why.empty()) totals.problems.push_back({"not-ready", "commands of clients wait: " + why});
     if (const std::string_view refusal = context().deployment.refusal(); !refusal.empty()) {
       totals.problems.push_back({"deployment", std::string(refusal)});
@@ -361,11 +362,6 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
       const auto large = largest_clients({&clients()}, options_.memory_limit_or_default(),
                                          hooks_.memory_used(), false);
       if (large) totals.problems.push_back(*large);
-    }
-    if (has_own_password && nodes_.are_holdfast() &&
-        options_.resp_password != options_.gateway_password &&
-        !front_.access().shared().users.contains("default")) {
-      totals.problems.push_back({"password", "the new password holds only at this gateway"});
     }
     problem_figures(totals.problems, t);
     notice_figures(front_.access().shared(), clock().wall_ms(), t);

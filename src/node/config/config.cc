@@ -17,6 +17,7 @@
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
 #include "options/client_listeners.h"
+#include "options/node_secret.h"
 #include "options/redis_settings.h"
 #include "resp/acl/hidden_password.h"
 
@@ -161,6 +162,7 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
   read_environment(environment, &draft);
   for (const std::string& each : overrides) override_with(each, &draft);
   apply_default_bind(environment, &draft);
+  report_unused_variables(environment, &draft);
   const Options& options = draft.options();
   if (environment.contains("HOLDFAST_PASSWORD") && options.resp_password.empty() &&
       options.resp_acl_file.empty() && options.users.empty()) {
@@ -203,6 +205,9 @@ Status check_role(const Options& options) {
         std::string(options.sentinel_port != 0 ? "sentinel.port" : "gateway.read_port") +
         ": it is a port of the gateway, so set gateway.port too");
   }
+  if (!options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty()) {
+    if (Status secret = check_secret(options); !secret.ok()) return secret;
+  }
   switch (options.mode) {
     case Mode::kStorage:
       return ClusterAgent::check(options);
@@ -236,9 +241,8 @@ std::string redis_data_beside(Disk& disk, const Options& options) {
   return found == names.end() ? std::string() : options.data_dir + "/" + *found;
 }
 
-Status check_redis_data(Disk& disk, const Config& config) {
-  const Options& options = config.options;
-  if (!config.of_redis || options.engine_type == EngineType::kMem) return {};
+Status check_redis_data(Disk& disk, const Options& options) {
+  if (options.engine_type == EngineType::kMem) return {};
   const std::string found = redis_data_beside(disk, options);
   if (found.empty()) return {};
   return Status::invalid(

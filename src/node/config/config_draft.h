@@ -105,5 +105,7 @@ void read_yaml_config(std::string_view text, ConfigDraft* draft);
 void read_environment(const Environment& environment, ConfigDraft* draft);
 // HOLDFAST_DEFAULT_BIND, which the images set, gives the addresses that no other source has given.
 void apply_default_bind(const Environment& environment, ConfigDraft* draft);
+// Judges the variables that are empty or mistyped. REQUIRES: all options are set.
+void report_unused_variables(const Environment& environment, ConfigDraft* draft);
 
 }  // namespace holdfast
