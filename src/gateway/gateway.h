@@ -19,6 +19,7 @@
 
 #include "base/lifetime.h"
 #include "base/net/net.h"
+#include "base/problem.h"
 #include "base/process.h"
 #include "base/random.h"
 #include "base/reactor/reactor.h"
@@ -158,6 +159,7 @@ class Gateway {
   OtherGateways::Hooks other_hooks();
   Sentinel::Hooks sentinel_hooks();
   Address own_address();
+  std::vector<Problem> own_problems();
   void add_sections(MetricSheet& t, std::span<const std::string_view> answers,
                     const GatewaySession* asker = nullptr);
   void answer_question(CommandArgs words, const OtherGateways::Reply& reply);

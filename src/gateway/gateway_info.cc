@@ -288,14 +288,6 @@ void sentinel_section(const GatewaySession& asker, MetricSheet& t) {
                      view.sentinels.size() + 1));
 }
 
-// A gateway inside a node has the node's certificate, on which the node reports.
-std::vector<Problem> own_problems(const GatewayHooks& hooks) {
-  if (!hooks.change_tls || !hooks.certificate) return {};
-  const std::string problem = hooks.certificate().problem;
-  if (problem.empty()) return {};
-  return {{"tls-files", problem}};
-}
-
 }  // namespace
 
 MetricSheet metrics_reference() {
@@ -326,6 +318,25 @@ void Gateway::add_own_section(MetricSheet& t, size_t answering) {
   gateway_section(own, nodes_.context.stats, t);
 }
 
+// A gateway inside a node has the node's certificate, users and memory, on which the node reports.
+std::vector<Problem> Gateway::own_problems() {
+  std::vector<Problem> found;
+  if (const std::string_view refusal = context().deployment.refusal(); !refusal.empty()) {
+    found.push_back({"deployment", std::string(refusal)});
+  }
+  const std::string tls =
+      hooks_.change_tls && hooks_.certificate ? hooks_.certificate().problem : "";
+  if (!tls.empty()) found.push_back({"tls-files", tls});
+  if (options_.mode != Mode::kGateway) return found;
+  const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
+  if (hidden) found.push_back(*hidden);
+  if (!hooks_.memory_used) return found;
+  const auto large = largest_clients({&clients()}, options_.memory_limit_or_default(),
+                                     hooks_.memory_used(), false);
+  if (large) found.push_back(*large);
+  return found;
+}
+
 // In INFO a gateway poses as a server that has the data of all nodes. /metrics leaves that out,
 // because the nodes are scraped themselves.
 void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> answers,
@@ -352,17 +363,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     const std::string why = why_not_ready();
     t.line("readiness", readiness(why));
     if (!why.empty()) totals.problems.push_back({"not-ready", "commands of clients wait: " + why});
-    if (const std::string_view refusal = context().deployment.refusal(); !refusal.empty()) {
-      totals.problems.push_back({"deployment", std::string(refusal)});
-    }
-    for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
-    const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
-    if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
-    if (options_.mode == Mode::kGateway && hooks_.memory_used) {
-      const auto large = largest_clients({&clients()}, options_.memory_limit_or_default(),
-                                         hooks_.memory_used(), false);
-      if (large) totals.problems.push_back(*large);
-    }
+    totals.problems.append_range(own_problems());
     problem_figures(totals.problems, t);
     notice_figures(front_.access().shared(), clock().wall_ms(), t);
     for (size_t i = 0; const std::string& note : totals.notes)
@@ -435,7 +436,7 @@ void Gateway::add_metrics(MetricSheet& t) {
   const bool ready = why_not_ready().empty();
   add_sections(t, {});
   instance_metrics(start_wall_ms_, t);
-  state_metrics(ready, own_problems(hooks_),
+  state_metrics(ready, own_problems(),
                 hooks_.certificate ? hooks_.certificate() : CertificateLife(), clock().wall_ms(),
                 t);
 }

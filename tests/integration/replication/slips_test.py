@@ -13,6 +13,7 @@ from fixtures.cluster import STEADY
 from fixtures.group import hand_over
 from fixtures.harness import (BINARY, Client, Server, base_port, check, check_equal, free_ports,
                               info, main, run, wait_for)
+from fixtures.http_port import samples
 from fixtures.slips import (KEYS, OTHER_SECRET, SECRET, SMALL, WAIT_S, ask, clone, count,
                             deployment, disk, door, everyone, for_reply, health, identity,
                             keep_label_copies, kill, lone_gateway, mount, refusal, relabel, setting,
@@ -643,8 +644,9 @@ def test_a_gateway_does_not_follow_a_rescued_copy_while_the_group_lives():
 
 @pytest.mark.parametrize("engine", ["disk", "rocks"])
 def test_a_gateway_follows_a_rescue_and_does_not_go_back(engine):
+    http, = free_ports(1)
     with deployment("group", f"engine.type={engine}") as group, \
-            lone_gateway(group) as gateway, gateway.client() as client:
+            lone_gateway(group, f"http.port={http}") as gateway, gateway.client() as client:
         survivor, *lost = everyone(group)
         write_on(everyone(group), "before")
         check_equal(count(gateway.port, "before"), KEYS)
@@ -658,6 +660,7 @@ def test_a_gateway_follows_a_rescue_and_does_not_go_back(engine):
         start(*lost)
         check_equal(count(door(lost[0]), "after"), 0, "in the old group")
         refusal(client, "another deployment")
+        check_equal(samples(http).get('holdfast_problem{name="deployment"}'), "1")
 
 
 # --- the wrong disk ---
