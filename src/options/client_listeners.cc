@@ -29,19 +29,6 @@ std::vector<ClientPort> client_ports(const Options& options) {
   return all;
 }
 
-// Where other nodes reach this one; no host: nowhere.
-Address link_address(const Options& options) {
-  if (options.mode == Mode::kStorage) {
-    const Result<Address> listen = Address::parse(options.cluster_listen);
-    return listen.ok() ? listen.value() : Address{};
-  }
-  const bool coordinator = options.mode == Mode::kCoordinator;
-  if (!coordinator && options.replication == Replication::kNone) return {};
-  const auto& members = coordinator ? options.cluster_coordinators : options.cluster_members;
-  const auto self = std::ranges::find(members, options.cluster_node, &GroupMember::node);
-  return self == members.end() ? Address{} : Address::tcp(self->host, self->port);
-}
-
 // Each with the option that gives its port, which is 0 if that is not fixed or not used.
 std::vector<std::pair<std::string, Address>> all_listeners(const Options& options) {
   std::vector<std::pair<std::string, Address>> all;
@@ -68,6 +55,18 @@ std::vector<std::pair<std::string, Address>> all_listeners(const Options& option
 }
 
 }  // namespace
+
+Address link_address(const Options& options) {
+  if (options.mode == Mode::kStorage) {
+    const Result<Address> listen = Address::parse(options.cluster_listen);
+    return listen.ok() ? listen.value() : Address{};
+  }
+  const bool coordinator = options.mode == Mode::kCoordinator;
+  if (!coordinator && options.replication == Replication::kNone) return {};
+  const auto& members = coordinator ? options.cluster_coordinators : options.cluster_members;
+  const auto self = std::ranges::find(members, options.cluster_node, &GroupMember::node);
+  return self == members.end() ? Address{} : Address::tcp(self->host, self->port);
+}
 
 std::vector<Address> named_listeners(const Options& options) {
   std::vector<Address> named;

@@ -9,6 +9,8 @@ namespace holdfast {
 // All of them, or why one that must be there is not.
 Result<Listening> listen_for_clients(Net& net, const Options& options,
                                      const Net::OnAccept& on_accept);
+// Where other nodes reach this one. It has no host if they do not.
+Address link_address(const Options& options);
 // Fails if this process could not listen where other nodes are to reach it, if anywhere. To be
 // asked before anything is made or loaded.
 Status can_listen_for_nodes(Net& net, const Options& options);

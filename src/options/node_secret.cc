@@ -1,36 +1,17 @@
 // See node_secret.h.
 #include "options/node_secret.h"
 
-#include <algorithm>
-#include <optional>
 #include <string>
 
-#include "base/net/net.h"
+#include "options/client_listeners.h"
 
 namespace holdfast {
-namespace {
 
-std::optional<std::string> host_for_nodes(const Options& options) {
-  if (options.mode == Mode::kStorage) {
-    const Result<Address> listen = Address::parse(options.cluster_listen);
-    return listen.ok() ? std::optional(listen.value().host) : std::nullopt;
-  }
-  const bool coordinates = options.mode == Mode::kCoordinator;
-  const bool is_member =
-      options.mode == Mode::kStandalone && options.replication != Replication::kNone;
-  if (!coordinates && !is_member) return std::nullopt;
-  const auto& members = coordinates ? options.cluster_coordinators : options.cluster_members;
-  const auto own = std::ranges::find(members, options.cluster_node, &GroupMember::node);
-  return own == members.end() ? std::nullopt : std::optional(own->host);
-}
-
-}  // namespace
-
-// Encrypted links stand in for the secret, because each side then needs a certificate.
+// Encrypted links are no substitute for the secret, because the authority that has signed the
+// nodes' certificates may sign those of clients too.
 bool is_open_to_any_node(const Options& options) {
-  const std::optional<std::string> host = host_for_nodes(options);
-  if (!host || *host == "localhost" || Address::tcp(*host, 0).is_loopback()) return false;
-  if (options.tls.links == Demand::kYes) return false;
+  const Address link = link_address(options);
+  if (link.host.empty() || link.host == "localhost" || link.is_loopback()) return false;
   return options.cluster_secret.empty() || !options.cluster_require_secret;
 }
 

@@ -33,8 +33,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   options.cluster_lease_reads = story_.leases;
   options.compacts_eagerly = story_.compacts;
   options.cluster_secret = random_.one_in(2) ? "the secret of this cluster" : "";
-  // Links that nobody else can join let a deployment have passwords without a secret.
-  options.tls.links = Demand::kYes;
+  options.cluster_require_secret = !options.cluster_secret.empty();
   options.checkpoint_log_bytes = 4096ULL << random_.below(11);
   options.engine_wal_bytes = (512ULL << 10) << random_.below(5);
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;

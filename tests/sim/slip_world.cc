@@ -160,8 +160,7 @@ void SlipWorld::lay_out(Side& side, int subnet, const std::string& secret) {
   common.engine_wal_bytes = 512 << 10;
   common.checkpoint_log_bytes = random_.one_in(2) ? 4 << 10 : 128 << 10;
   common.cluster_secret = secret;
-  // Links that nobody else can join let a deployment have passwords without a secret.
-  common.tls.links = Demand::kYes;
+  common.cluster_require_secret = !secret.empty();
   const auto add = [&](Mode mode, Options options) {
     Site& site = side.sites.emplace_back();
     options.mode = mode;

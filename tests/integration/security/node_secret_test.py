@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from fixtures.backups import holdfast
+from fixtures.certificates import authority
 from fixtures.harness import BINARY, Server, base_port, check, check_equal, main, run
 from fixtures.namespaces import in_namespaces
 from fixtures.slips import (KEYS, SECRET, count, deployment, door, everyone, for_reply,
@@ -30,6 +31,9 @@ def test_a_password_needs_a_secret_beyond_loopback(role):
     check_equal(complaint("10.0.0.1", "resp.password=word", SECRET), "")
     check_equal(complaint("10.0.0.1", "resp.password=word", "cluster.require_secret=no"), "")
     check_equal(complaint("127.0.0.2", "resp.password=word"), "")
+    with authority() as ca:
+        told = complaint("10.0.0.1", "resp.password=word", *ca.options(), "tls.links=yes")
+        check("cluster.secret: empty" in told, told)
 
 
 @in_namespaces
