@@ -64,7 +64,13 @@ void set_user(CommandContext& c) {
     return fail_if(c, access.set_user(c.args[2], c.args.subspan(3), c.client));
   }
   const std::vector<std::string> words(c.args.begin() + 2, c.args.end());
-  pass_on(c, [&access, &client = c.client, words](ReplyWriter& reply, bool is_shared) {
+  std::vector<std::string_view> change(c.args.begin(), c.args.end());
+  const std::string whole = "reset " + after.describe();
+  if (!access.shared().users.contains(c.args[2])) {  // The primary may know it otherwise, or not.
+    change.resize(3);
+    for (const auto rule : std::views::split(whole, ' ')) change.emplace_back(rule);
+  }
+  pass_on(c, change, [&access, &client = c.client, words](ReplyWriter& reply, bool is_shared) {
     const std::vector<std::string_view> rules(words.begin() + 1, words.end());
     const std::string why = is_shared ? "" : access.set_user(words[0], rules, client);
     why.empty() ? reply.ok() : reply.error("ERR " + why);
@@ -84,7 +90,7 @@ void delete_users(CommandContext& c) {
     reply.integer(std::ssize(names));
   };
   const auto is_passed = [&c](const std::string& name) { return is_passed_on(c, name, true); };
-  std::ranges::any_of(names, is_passed) ? pass_on(c, finish) : finish(c.reply, false);
+  std::ranges::any_of(names, is_passed) ? pass_on(c, c.args, finish) : finish(c.reply, false);
 }
 
 void reply_selector(CommandContext& c, const AclSelector& selector) {

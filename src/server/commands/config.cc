@@ -188,12 +188,13 @@ void share_password(CommandContext& c, const ConfigChange& change) {
   if (c.argc() > 4) {
     return c.fail(setting_refusal(change.name, "it is shared: set it in a command of its own"));
   }
-  pass_on(c, [&server = c.server, option = change.option, password = std::string(change.value)](
-                 ReplyWriter& reply, bool) {
-    server.options().resp_password = password;
-    server.apply_setting(*option);
-    reply.ok();
-  });
+  pass_on(c, c.args,
+          [&server = c.server, option = change.option, password = std::string(change.value)](
+              ReplyWriter& reply, bool) {
+            server.options().resp_password = password;
+            server.apply_setting(*option);
+            reply.ok();
+          });
 }
 
 void config_set(CommandContext& c) {

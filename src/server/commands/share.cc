@@ -124,12 +124,13 @@ bool share_user(CommandContext& c, SharedState* state, std::string_view name,
   return error.empty() ? put_user(c, state, *trial.find(name)) : refuse(c, "ERR " + error);
 }
 
-// An entry without rules stays behind if the user would otherwise return from a file.
+// An entry without rules stays behind if the user would otherwise return from a file, or if other
+// nodes may have it as their own.
 bool unshare_user(CommandContext& c, SharedState* state, const std::string& name) {
   const bool existed =
       !shared_rules(*state, name).empty() || unshared_user(c, *state, name) != nullptr;
   if (c.server.front().access().is_in_files(name) || !state->users.contains(name)) {
-    if (existed) state->users[name].clear();
+    state->users[name].clear();
   } else if (existed) {
     state->users.erase(name);
   }

@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::string_view kChangeUnconfirmed =
     "ERR the primary has not confirmed this change for all nodes: see `holdfast status`, and "
-    "repeat it";
+    "send it to a gateway";
 
 class PassedChange {
  public:
@@ -106,13 +106,13 @@ bool is_passed_on(CommandContext& c, std::string_view user, bool shuts_out) {
   return c.server.front().access().shared().users.contains(user) || (shuts_out && has_peers);
 }
 
-void pass_on(CommandContext& c, FinishChange finish) {
+void pass_on(CommandContext& c, std::span<const std::string_view> command, FinishChange finish) {
   constexpr int64_t kPatienceMs = 10'000;
   HF_ASSERT(c.server.hooks().shared != nullptr);
   if (!c.may_block()) {
     return c.fail("ERR this changes a user on all nodes, so send it outside of a transaction");
   }
-  const auto change = std::make_shared<PassedChange>(c.server, c.args);
+  const auto change = std::make_shared<PassedChange>(c.server, command);
   const auto answered = [change, finish = std::move(finish)](ReplyWriter& reply) {
     const std::optional<std::string> error = change->outcome();
     if (!error) return false;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <span>
 #include <string_view>
 
 #include "server/context.h"
@@ -20,6 +21,6 @@ bool is_passed_on(CommandContext& c, std::string_view user, bool shuts_out);
 // change. Then `finish` replies; a refusal is replied without it. While the deployment replicates
 // another server nothing can be shared, so `finish` is told to make the change at this node.
 using FinishChange = std::function<void(ReplyWriter&, bool is_shared)>;
-void pass_on(CommandContext& c, FinishChange finish);
+void pass_on(CommandContext& c, std::span<const std::string_view> command, FinishChange finish);
 
 }  // namespace holdfast

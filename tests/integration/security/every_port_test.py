@@ -36,6 +36,21 @@ def test_a_user_ends_everywhere(shape):
             check("outside of a transaction" in str(replies[-1]), replies)
 
 
+def test_a_user_that_the_primary_lacks_ends_everywhere_too():
+    with Group() as group:
+        primary = group.ports[group.primary()]
+        others = [port for port in group.ports.values() if port != primary]
+        for port in others:
+            for name in "gone", "paused":
+                ask(port, "ACL", "SETUSER", name, "on", ">word", "+ping", "(+get ~a:*)")
+        check_equal(ask(others[0], "ACL", "DELUSER", "gone"), 1)
+        check_equal(takers(others, "gone", "word"), [])
+        ask(others[0], "ACL", "SETUSER", "paused", "off")
+        check_equal(takers(others, "paused", "word"), [])
+        ask(others[0], "ACL", "SETUSER", "paused", "on")
+        check_equal(takers(others, "paused", "word"), others)
+
+
 @pytest.mark.parametrize("shape", ["group", "cluster"])
 def test_the_password_of_a_lone_gateway_is_that_of_all(shape):
     with deployment(shape) as nodes, lone_gateway(nodes) as gateway, gateway.client() as c:
