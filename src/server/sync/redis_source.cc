@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/random.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "options/option_lists.h"
@@ -27,6 +28,19 @@ uint64_t count_items(const Keyspace& keyspace) {
   uint64_t items = keyspace.catalog().libraries().size() + keyspace.catalog().indexes().size();
   for (DbId db = 0; db < kDbCount; ++db) items += keyspace.size(db);
   return items;
+}
+
+// Estimates the keys that have expired, and wait here only for the source to erase them.
+uint64_t count_expired(const Keyspace& keyspace, int64_t now_ms) {
+  constexpr uint64_t kSample = 256;
+  uint64_t expiring = 0, seen = 0, due = 0;
+  for (DbId db = 0; db < kDbCount; ++db) expiring += keyspace.size_with_expiry(db);
+  SeededRandom random(now_ms);
+  keyspace.sample(kSample, true, random, [&](DbId, const Object& object) {
+    ++seen;
+    if (object.expire_at_ms() <= now_ms) ++due;
+  });
+  return seen == 0 ? 0 : expiring * due / seen;
 }
 
 bool has_data(const Keyspace& keyspace) { return count_items(keyspace) > 0; }
@@ -187,7 +201,9 @@ void RedisSource::judge_copy(int64_t after_ms) {
 // copy be empty, because clients write as soon as the source is back. The halt is logged, or the
 // source would be accepted once they have written enough.
 bool RedisSource::halt_if_data_is_lost() {
-  const uint64_t here = count_items(host_.shards.only()->keyspace());
+  const Keyspace& keyspace = host_.shards.only()->keyspace();
+  const uint64_t here =
+      count_items(keyspace) - count_expired(keyspace, host_.reactor.clock().wall_ms());
   const bool lacks_most = 2 * stream_->received_items < here;
   if (!lacks_most || !stream_->at.came_from_other_than(stream_->received_id)) return false;
   log_warning("the followed server has lost its data, and is followed no more",

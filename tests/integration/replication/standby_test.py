@@ -278,6 +278,23 @@ def test_a_standby_keeps_its_data_when_its_source_has_lost_it(config):
             takes_over_with(standby, KEYS)
 
 
+def test_keys_that_have_expired_meanwhile_are_no_loss():
+    with redis() as old, Server() as server, server.client() as ours:
+        with Client(old.port) as theirs:
+            theirs("CONFIG", "SET", "shutdown-timeout", 0)
+            theirs("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            follow(server, theirs)
+            caught_up(server, theirs)
+            theirs.pipeline([("SET", f"k{i}", i, "PX", 200) for i in range(KEYS)])
+            caught_up(server, theirs)
+        wait_for("their end", lambda: not ours("EXISTS", f"k{KEYS - 1}"))
+        old.stop()
+        old.start()
+        with Client(old.port) as theirs:
+            theirs("SET", "new", 1)
+        wait_for("the new copy", lambda: holds(ours, 1))
+
+
 def test_a_standby_takes_a_flush_that_it_has_missed():
     port, = free_ports(1)
     with Server(f"resp.port={port}") as source, Server() as standby:
