@@ -96,6 +96,7 @@ class RenamedEngine final : public Engine {
   uint64_t log_bytes_of(ShardId) const override { return engine_.log_bytes_of(there_); }
   bool wants_checkpoint(ShardId) const override { return engine_.wants_checkpoint(there_); }
   bool wants_pause() const override { return engine_.wants_pause(); }
+  uint64_t log_room(uint64_t reserve) const override { return engine_.log_room(reserve); }
   DeviceState device() const override { return engine_.device(); }
   EngineStats stats() const override { return engine_.stats(); }
   EngineMonitor& monitor() const override { return engine_.monitor(); }
