@@ -113,6 +113,10 @@ class ImportTarget {
   Result<std::map<int, std::vector<std::string>>> take_doubts();
   // Whether the key was among those last given, and the import has not written it since.
   bool is_in_doubt(const DbKey& key) const { return taken_doubts_.contains(key); }
+  // Whether it is in doubt only because another database may have a key of that name.
+  bool is_suspected(const DbKey& key) const { return is_in_doubt(key) && suspected_.contains(key); }
+  // Fails if the target would not name the keys that other clients write.
+  Status check_watch() const;
   // An error says why some keys may have changed unnoticed since the last call.
   Status take_gap() { return std::exchange(gap_, {}); }
   // Reports another client's write. It returns no error if the key is the stream of a feed.
@@ -198,7 +202,7 @@ class ImportTarget {
   std::set<int> own_databases_{databases_.at_target(databases_.first())};  // as the target counts
   bool has_timed_fields_ = false;  // Hashes may lose fields, which the target does not count.
   std::set<std::string> named_;    // for which no write of the import accounts
-  std::set<DbKey> new_doubts_, taken_doubts_;
+  std::set<DbKey> new_doubts_, taken_doubts_, suspected_;
   std::set<std::string> streams_of_feeds_;  // The target writes these by itself.
 };
 

@@ -175,7 +175,9 @@ Status LiveImport::connect() {
                                       "that of a Sentinel in SENTINEL_PASSWORD"
                                     : "")};
   }
-  return with_context("the target", target_.connect());
+  Status status = target_.connect();
+  if (status.ok() && options_.follow && !claimed_) status = target_.check_watch();
+  return with_context("the target", status);
 }
 
 // Any of these names in the marker lets an import resume. The first one is of this process, which

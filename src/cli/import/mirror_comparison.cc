@@ -295,9 +295,10 @@ Status Mirror::judge_doubts() {
   });
   if (status.ok() && !different.empty()) status = drain_feeds(std::nullopt);
   for (const DbKey& key : different) {
-    if (status.ok() && changes_.hears_all() && target_.is_in_doubt(key)) {
-      status = target_.give_way(key);
-    }
+    // Unless the source names all its changes, the difference may be one of those.
+    const bool is_written =
+        changes_.hears_all() ? target_.is_in_doubt(key) : target_.is_suspected(key);
+    if (status.ok() && is_written) status = target_.give_way(key);
   }
   return status;
 }

@@ -49,6 +49,13 @@ std::string ImportTarget::name_of_copy() const {
   return fmt::format("{} {}", databases_.only, exact_);
 }
 
+Status ImportTarget::check_watch() const {
+  const Status read = TargetWatch(primary_).read(true, [](const std::string&) {});
+  if (read.code() != Code::kInvalid && read.code() != Code::kDenied) return {};
+  return Status::invalid(read.message() + "; --follow needs CLIENT TRACKING there, in order not " +
+                         "to undo the writes of other clients");
+}
+
 Status ImportTarget::end_first_copy() {
   if (is_copied_) return {};
   if (const Status flushed = flush(); !flushed.ok()) return flushed;
@@ -175,8 +182,10 @@ Result<std::vector<DbKey>> ImportTarget::find_written() {
     // A key may have expired just before the import wrote it, and a transaction may take turns.
     const auto own = own_writes_.find(NameSet::hash_of(0, key.name));
     const bool may_be_own = own != own_writes_.end() && (loses_keys || own->second.has_transaction);
-    if (may_be_own || has_other_databases || unsure.contains(key.name)) {
+    const bool is_unsure = may_be_own || unsure.contains(key.name);
+    if (is_unsure || has_other_databases) {
       new_doubts_.insert(key);
+      if (!is_unsure) suspected_.insert(key);
     } else {
       written.push_back(key);
     }
@@ -196,6 +205,7 @@ Result<std::map<int, std::vector<std::string>>> ImportTarget::take_doubts() {
     new_doubts_.clear();
   }
   taken_doubts_ = std::exchange(new_doubts_, {});
+  std::erase_if(suspected_, [this](const DbKey& key) { return !is_in_doubt(key); });
   std::map<int, std::vector<std::string>> keys;
   for (const DbKey& key : taken_doubts_) keys[key.db].push_back(key.name);
   return keys;

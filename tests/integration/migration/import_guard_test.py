@@ -65,6 +65,24 @@ def test_a_write_is_told_from_the_keys_that_expire(write):
         check_equal(contents(server.port), before)
 
 
+def test_a_write_is_noticed_beside_another_database_and_a_silent_source():
+    with Redis() as redis, StockServer() as server, redis.client() as c, server.client() as ours:
+        c("SET", "k", "old")
+        ours.pipeline([("SELECT", 5), ("SET", "other", 1), ("SELECT", 0)])
+        with Import(url_of(redis), server.port, "--db", 0, "--scan", "--follow") as tool:
+            tool.says(FOLLOWS)
+            ours("SET", "k", "new")
+            check_gave_way(tool.finish(69), "k")
+        check_equal(ours("GET", "k"), b"new")
+
+
+def test_no_import_follows_into_a_target_that_it_may_not_watch():
+    with Redis(*QUICK_SYNC) as redis, StockServer() as server, server.client() as ours:
+        ours("ACL", "SETUSER", "few", "on", "nopass", "~*", "+@all", "-client|tracking")
+        said = imported(url_of(redis), server.port, "--follow", "--user", "few", code=69)
+        check("needs CLIENT TRACKING" in said, said)
+
+
 def test_a_write_to_a_key_that_the_source_keeps_changing_is_noticed():
     with Redis(*QUICK_SYNC) as redis, StockServer() as server, redis.client() as c, \
             server.client() as ours, Import(url_of(redis), server.port, "--follow") as tool:
