@@ -190,7 +190,12 @@ size_t IndexCall::erase_due(const search::Source& source) {
     for (const search::Row row : segment->due_rows(c_.now_ms)) {
       if (source.slots != nullptr && !(*source.slots)[segment->slot(row)]) continue;
       const size_t before = c_.shard().entry_bytes();
-      c_.expire(index.db(), c_.keyspace().key(segment->key(row)->name()));
+      const KeyRef key = c_.keyspace().key(segment->key(row)->name());
+      // The index fetches a cold hash in the background, and a later step erases its fields.
+      const Object* object = c_.keyspace().find(index.db(), key);
+      const bool is_fetched = object != nullptr && object->cold() && may_pause() &&
+                              !segment->has_expired(row, c_.now_ms);
+      if (!is_fetched) c_.expire(index.db(), key);
       if (c_.shard().entry_bytes() == before) {
         if (segment->has_expired(row, c_.now_ms)) continue;
         hidden_bytes += index.hide_due_fields(segment->key(row)->name(), c_.now_ms);
