@@ -75,6 +75,7 @@ void Checkpoint::forget_slice() {
   give_back(start_.state);
   value_.reset();
   parts_.reset();
+  is_stuck_ = false;
 }
 
 size_t Checkpoint::memory() const {
@@ -296,6 +297,7 @@ void Checkpoint::take_slice_again() {
       "a changed page of a hash or set cannot be read; if the disk does not recover, delete the "
       "key that the log names";
   if (stopped_) return abandon();
+  is_stuck_ = true;
   log_error("a checkpoint cannot end", {{"reason", kReason}});
   for (size_t i = 0; slice_is_linked_ && i < slice_.size(); ++i) {
     std::vector<RecordRef>& refs = linked_[slice_[i].db][std::string(key_of(slice_[i]).bytes)];
@@ -496,6 +498,7 @@ void Checkpoint::write_slice() {
 void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
   if (refs.empty()) return;
   HF_ASSERT(refs.size() == slice_.size());
+  is_stuck_ = false;
   for (size_t i = 0; i < refs.size(); ++i) {
     if (i % kBatchKeys == 0) {
       prefetch(std::span(slice_).subspan(i, std::min(kBatchKeys, refs.size() - i)));

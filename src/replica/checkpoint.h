@@ -53,8 +53,12 @@ class Checkpoint : private RecordOwner {
   void begin_tracking(Seq seq);
 
   bool running() const { return running_; }
-  // Whether a checkpoint runs that waits neither for commits nor for room on the device.
-  bool goes_on() const { return running_ && !waits_for_commit_ && !engine_.out_of_space(); }
+  // Whether it cannot end before a page has been read that seems lost, or its key has been deleted.
+  bool is_stuck() const { return is_stuck_; }
+  // Whether a checkpoint runs that waits neither for that, nor for commits or room on the device.
+  bool goes_on() const {
+    return running_ && !is_stuck_ && !waits_for_commit_ && !engine_.out_of_space();
+  }
   Seq finished_seq() const { return finished_seq_; }
   int64_t finished_wall_ms() const { return finished_wall_ms_; }
   uint64_t finished_count() const { return finished_count_; }
@@ -194,6 +198,7 @@ class Checkpoint : private RecordOwner {
   DirtyKeys writing_;  // what the running one has still to write
 
   bool running_ = false;
+  bool is_stuck_ = false;
   bool stopped_ = false;
   bool halted_ = false;
   bool waits_for_commit_ = false;

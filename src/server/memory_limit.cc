@@ -244,7 +244,8 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
   // Patched pages free their memory without cool(), and only when a checkpoint has caught up.
   const bool has_patches = keyspace.parts().changed_page_bytes() > limit / 64;
   if (has_patches && fruitless && !changed && !checkpoint.running()) write_undone_pages(shard);
-  const bool may_find = (!looked || has_patches) && (changed || checkpoint.running());
+  const bool may_find =
+      (!looked || has_patches) && (changed || checkpoint.running()) && !checkpoint.is_stuck();
   // The buffers of reads count as data until they have arrived.
   const bool passes = shard.cold_values().frees_soon() || shard.cold_values().fetching() > 0;
   // A copy keeps the old pages of a value that changes, and frees them at its end. That is no help

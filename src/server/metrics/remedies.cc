@@ -33,7 +33,8 @@ constexpr Remedy kRemedies[] = {
      "Free space on the disk of data.dir, and the node goes on by itself."},
     {"log-full", "has no room for writes",
      "Writes resume after the next checkpoint. If none completes, free disk space, or bring back "
-     "the other copies of the shard that is named."},
+     "the other copies of the shard that is named. If the server's log names a key that a "
+     "checkpoint cannot read, delete that key."},
     {"device-full", "is full: commands that add data",
      "Free space on that disk, or delete keys. Writes resume by themselves."},
     {"damaged-records", "are damaged: ENGINE SCRUB",

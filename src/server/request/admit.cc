@@ -3,6 +3,7 @@
 // The waits come first, because a refusal is final. Of the refusals, the Front makes those that
 // servers and gateways share. Then come those of the data, in Redis's order. A refused command
 // counts as rejected and changes nothing.
+#include <algorithm>
 #include <string>
 
 #include "base/mutant.h"
@@ -18,6 +19,19 @@
 
 namespace holdfast {
 namespace {
+
+// A checkpoint that is stuck on a value in pages frees the log only after that has been deleted. So
+// such a deletion must not wait for the log, whose reserve has room for it.
+bool may_free_checkpoint(Shard& shard, const Command& command,
+                         std::span<const std::string_view> args, int db) {
+  if (!shard.checkpoint().is_stuck()) return false;
+  if (command.spec.name != "del" && command.spec.name != "unlink") return false;
+  Keyspace& keyspace = shard.keyspace();
+  return std::ranges::any_of(args.subspan(1), [&](std::string_view name) {
+    const Object* object = keyspace.find(keyspace.physical(db), keyspace.key(name));
+    return object != nullptr && object->encoding() == Encoding::kPaged;
+  });
+}
 
 // A numbered write that is remembered: it needs no room to be answered again.
 bool done_before(const Route& route, const WriteTag& tag) {
@@ -94,7 +108,9 @@ bool Session::may_wait_for_readers() const {
     const bool is_hopeless =
         full_log_ != nullptr && copies_are_full(*full_log_) && !full_log_->accepts_writes();
     if (is_hopeless) return BlockReason::kNone;
-    if (full_log_ != nullptr) return BlockReason::kLog;
+    if (full_log_ != nullptr && !may_free_checkpoint(*full_log_, command, args, settings.db)) {
+      return BlockReason::kLog;
+    }
   }
   // A request that has had its turn, and has then read its values, does not line up again.
   if (request.large_reply_bytes > 0 &&

@@ -2,6 +2,7 @@
 
 The fixtures check that each server's resident memory keeps its bound, also at a start.
 """
+import concurrent.futures
 import random
 import time
 
@@ -46,6 +47,37 @@ def test_sessions_with_an_expiring_field_leave_memory():
         send(c, (("HPEXPIRE", i, 1000, "FIELDS", 1, "token") for i in range(0, count, 10)))
         wait_for("the fields to expire", lambda: c("DBSIZE") == 90_001, 60)
         check_equal([c("HGET", 1, "token"), reads_on_the_spot(c)], [NOISE[:200], 0])
+
+
+def test_a_search_fetches_due_hashes_in_the_background():
+    with Server(LIMIT) as server, server.client(timeout=60) as c:
+        c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        c("FT.CREATE", "i", "ON", "HASH", "SCHEMA", "t", "TAG")
+        send(c, (("HSET", i, "data", NOISE, "t", "a") for i in range(1500)), 20)
+        send(c, (("HPEXPIRE", i, 1000, "FIELDS", 1, "t") for i in range(1500)), 20)
+        wait_until(in_ms(1))
+        wait_for("a search", lambda: c("FT.SEARCH", "i", "@t:{a}", "LIMIT", 0, 0) == [0], 60)
+        check_equal(reads_on_the_spot(c), 0)
+
+
+def test_a_hash_whose_page_is_lost_can_be_deleted_although_the_log_is_full():
+    with Server(LIMIT, "engine.wal_bytes=16mb") as server, server.client(timeout=60) as c:
+        send(c, (("HSET", "big", i, NOISE[i % 100:][:1000]) for i in range(24_000)))
+        c("SAVE")
+        c("HSET", "big", *(word for i in range(0, 24_000, 40) for word in (i, "new")))
+        with open(server.directory / "data/data", "r+b") as data:
+            size = data.seek(0, 2) - data.seek(1 << 20)
+            data.write(bytes(size))
+        check("delete the key" in c.error("SAVE"), "a checkpoint has ended")
+        with server.client(timeout=60) as writer:
+            def write():
+                send(writer, (("SET", "other", NOISE) for _ in range(1000)), 1)
+
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                writes = pool.submit(write)
+                wait_for("a full log", lambda: b"has no room" in c("INFO", "health"), 60)
+                check_equal(c("DEL", "big"), 1)
+                writes.result()
 
 
 def test_hashes_of_one_slot_that_are_due_together_keep_the_bound():
