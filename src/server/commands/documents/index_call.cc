@@ -185,23 +185,33 @@ size_t IndexCall::erase_due(const search::Source& source) {
   search::Index& index = *source.index;
   c_.bind_all(shard_of(index));
   size_t changed = 0, hidden_bytes = 0;
+  std::vector<std::string> cold;
   for (size_t i = 0, count = index.segments().size(); i < count; ++i) {
     search::Segment* segment = index.segments()[i].get();
     for (const search::Row row : segment->due_rows(c_.now_ms)) {
       if (source.slots != nullptr && !(*source.slots)[segment->slot(row)]) continue;
       const size_t before = c_.shard().entry_bytes();
       const KeyRef key = c_.keyspace().key(segment->key(row)->name());
-      // The index fetches a cold hash in the background, and a later step erases its fields.
       const Object* object = c_.keyspace().find(index.db(), key);
-      const bool is_fetched = object != nullptr && object->cold() && may_pause() &&
-                              !segment->has_expired(row, c_.now_ms);
-      if (!is_fetched) c_.expire(index.db(), key);
+      if (object != nullptr && object->cold() && may_pause() &&
+          !segment->has_expired(row, c_.now_ms)) {
+        if (cold.size() < kExpiredInStep) cold.emplace_back(key.bytes);
+        continue;
+      }
+      c_.expire(index.db(), key);
       if (c_.shard().entry_bytes() == before) {
         if (segment->has_expired(row, c_.now_ms)) continue;
         hidden_bytes += index.hide_due_fields(segment->key(row)->name(), c_.now_ms);
       }
       if (++changed == kExpiredInStep || hidden_bytes >= kHiddenBytesInStep) return changed;
     }
+  }
+  // The index fetches cold hashes in the background, for the next step. They come last, or those
+  // that have arrived would leave memory again before their turn.
+  for (const std::string& key : cold) {
+    ++changed;
+    hidden_bytes += index.hide_due_fields(key, c_.now_ms);
+    if (hidden_bytes >= kHiddenBytesInStep) break;
   }
   return changed;
 }
