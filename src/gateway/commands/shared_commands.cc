@@ -132,7 +132,10 @@ Async<> acl_save(GatewaySession& session, ClientRequest& request) {
   const bool permitted = co_await session.permitted(request);
   if (!permitted) co_return;
   const Access& access = session.front.access();
-  if (access.shared_state_lasts() && !access.shared().users.empty()) co_return session.replies.ok();
+  const auto exists = [](const auto& user) { return !user.second.empty(); };
+  if (access.shared_state_lasts() && std::ranges::any_of(access.shared().users, exists)) {
+    co_return session.replies.ok();
+  }
   session.forwarder.send_to(kSharedSlot, request);
 }
 
