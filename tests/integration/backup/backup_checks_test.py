@@ -341,7 +341,7 @@ def test_the_rights_that_a_backup_needs():
         c("ACL", "SETUSER", "u", "on", "nopass", *rules)
         check_equal(len(holdfast(*backup).splitlines()), 1, "warnings")
         c("ACL", "SETUSER", "u", "-shard|info")
-        check("+shard|info" in holdfast(*backup), "no warning")
+        check("+shard|info" in holdfast(*backup, status=69), "no refusal")
 
 
 def test_a_part_that_has_lost_its_manifest_is_used_and_kept():

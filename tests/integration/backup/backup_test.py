@@ -4,6 +4,7 @@ import datetime
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 import tempfile
 import time
@@ -154,9 +155,9 @@ def test_a_backup_without_the_shared_state_says_so():
     with Server() as server, server.client() as c:
         directory = server.directory / "backup"
         c("SET", "k", 1)
-        c("SHARE", "ACL", "SETUSER", "saver", "on", "nopass", "~*", "+@all", "-share")
-        said = holdfast("backup", directory, "--port", server.port, "--user", "saver")
-        check("users and settings are left out" in said, said)
+        c("SHARE", "ACL", "SETUSER", "saver", "on", "nopass", "+@all", "-share")
+        holdfast("backup", directory, "--port", server.port)
+        shutil.rmtree(directory / "shared")
         c("SET", "k", 2)
         restore = ["restore", directory, "--port", server.port, "--exact"]
         check("no users and settings" in holdfast(*restore, "--shared", status=64), "--shared")

@@ -95,7 +95,7 @@ def test_no_setting_ends_a_process():
             if kind == "storage node":
                 wait_for("its shard", lambda c=client: c("SET", "k", "v") == "OK")
             # A gateway takes its own settings and the shared ones in separate commands.
-            own = r"gateway\.|log\.|resp\.(?!bind|port)" if kind == "gateway" else r".*\."
+            own = r"gateway\.|log\.|resp\.(?!bind|port|password)" if kind == "gateway" else r".*\."
             ours = [word for name, value in set_each(client, kind).items() if re.match(own, name)
                     for word in (name, value)]
             check(len(ours) > 20, f"{kind}: {ours}")

@@ -10,17 +10,12 @@ import pytest
 from fixtures.backups import holdfast
 from fixtures.harness import Server, check, check_equal, info, main, wait_for
 from fixtures.importing import (EVENTS, FOLLOWS, QUICK_SYNC, Import, calls, catches_up, contents,
-                                differences, fill, forwarding, imported, redis_cluster, repeating,
-                                url_of)
+                                differences, fill, forwarding, hide_writes, imported, redis_cluster,
+                                repeating, url_of)
 from fixtures.partners import PARTNERS
 from fixtures.reference import Redis
 
 LATER = 4 * 10**12
-
-
-def hide_writes(target):
-    """Lets a test play the target's clock, without being taken for an application."""
-    target("ACL", "SETUSER", "default", "-client|tracking")
 
 
 # --- small changes ---
@@ -102,9 +97,9 @@ def test_a_key_that_expires_at_the_target_before_it_gets_more_time_is_copied():
     with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
             server.client() as ours:
         make_long_values(c)
-        hide_writes(ours)
         with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
+            hide_writes(ours)
             ours("PEXPIREAT", "done", 1)
             c.pipeline([("RPUSH", "done", 1), ("PEXPIREAT", "done", LATER), ("MULTI",),
                         ("PEXPIRE", "list", 1), ("RPUSH", "list", 1), ("PERSIST", "list"),
@@ -198,9 +193,9 @@ def test_a_key_that_is_gone_counts_as_written_unless_it_was_due_to_expire(left_m
     """The key keeps its remaining time at the target, as if the clock there were behind."""
     with Redis() as redis, Server() as server, redis.client() as c, server.client() as ours:
         c("SET", "k", 1)
-        hide_writes(ours)
         with Import(url_of(redis), server.port, "--follow", "--scan", "--exclude", "h*") as tool:
             tool.says(FOLLOWS)
+            hide_writes(ours)
             c("PEXPIRE", "k", 1)
             ours("PEXPIRE", "k", left_ms)
             with repeating(lambda: ours("PEXPIRE", "k", left_ms), 0.05):

@@ -16,8 +16,8 @@ from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, main, wait_for
 from fixtures.importing import (EVENTS, FOLLOWS, KEYS, LIBRARY, MANAGED, QUICK_SYNC, Import, Nodes,
                                 calls, catches_up, contents, differences, fill, forwarding,
-                                imported, moving_slot, redis_cluster, small_value, terse_proxy,
-                                url_of, writing)
+                                hide_writes, imported, moving_slot, redis_cluster, small_value,
+                                terse_proxy, url_of, writing)
 from fixtures.partners import PARTNERS
 from fixtures.reference import Redis
 
@@ -329,9 +329,9 @@ def test_ctrl_c_during_the_early_comparison_finishes_the_import():
 
 def test_a_target_that_does_not_name_its_writes_is_compared_whole():
     with Redis(*QUICK_SYNC) as redis, Server() as server, server.client() as ours:
-        ours("ACL", "SETUSER", "default", "-client|tracking")
         with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
+            hide_writes(ours)
             check("comparing all keys" in tool.finish(), tool.said)
 
 
@@ -415,10 +415,10 @@ def test_keys_that_expire_during_a_comparison_are_copied_meanwhile():
             redis.client() as c, server.client() as ours:
         c("DEBUG", "POPULATE", 30_000)
         c("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-        # An import that hears of an expiry at the target reads the key, which then expires early.
-        ours("ACL", "SETUSER", "default", "-client|tracking")
         with Import(url_of(redis), server.port, "--follow") as tool:
             tool.says(FOLLOWS)
+            # An import that hears of an expiry at the target reads the key, and so ends it early.
+            hide_writes(ours)
             c.pipeline([("SELECT", 1), ("SET", "brief", 1, "PX", 300)])
             wait_for("the key", lambda: calls(ours, "restore") > 30_000 or calls(ours, "unlink"))
             tool.process.send_signal(signal.SIGINT)
