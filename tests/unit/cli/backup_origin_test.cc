@@ -7,11 +7,25 @@
 
 namespace holdfast::backup_origin_test {
 
+namespace {
+
+using Lines = std::vector<std::string>;
+
+BackupOrigin origin_of(std::string address, Lines stores, Lines besides = {}) {
+  BackupOrigin origin;
+  origin.address = std::move(address);
+  origin.stores = std::move(stores);
+  origin.besides = std::move(besides);
+  return origin;
+}
+
+}  // namespace
+
 TEST_CASE("backup origin: a directory is of one server, whose members may change") {
   SimDisk disk(1);
   REQUIRE(disk.make_directory("backup").ok());
   const auto noted = [&disk](std::string address, std::vector<std::string> stores) {
-    return note_origin(disk, "backup", {std::move(address), std::move(stores), {}, {}, true}, 1);
+    return note_origin(disk, "backup", origin_of(std::move(address), std::move(stores)), 1);
   };
   REQUIRE(noted("h:1", {"a", "b"}).ok());
   CHECK(noted("h:2", {"b", "c"}).ok());
@@ -26,12 +40,11 @@ TEST_CASE("backup origin: a directory is of one server, whose members may change
 TEST_CASE("backup origin: what there was besides keys at each moment") {
   SimDisk disk(1);
   REQUIRE(disk.make_directory("backup").ok());
-  using Lines = std::vector<std::string>;
   const Lines one = {"wal \"a b\""}, two = {"feed 0 \"f\" \"*\" 5 6", "wal \"a b\""};
   CHECK(besides_at(disk, "backup", 5).empty());
   int64_t now_ms = 10;
   for (const Lines& lines : {Lines(), one, one, two, Lines()}) {
-    REQUIRE(note_origin(disk, "backup", {"h:1", {"a"}, lines, {}, true}, now_ms).ok());
+    REQUIRE(note_origin(disk, "backup", origin_of("h:1", {"a"}, lines), now_ms).ok());
     now_ms += 10;
   }
   CHECK(besides_at(disk, "backup", 19).empty());
@@ -39,9 +52,6 @@ TEST_CASE("backup origin: what there was besides keys at each moment") {
   CHECK(besides_at(disk, "backup", 39) == one);
   CHECK(besides_at(disk, "backup", 40) == two);
   CHECK(besides_at(disk, "backup", 50).empty());
-  // Who may not ask knows nothing, and says nothing.
-  REQUIRE(note_origin(disk, "backup", {"h:2", {}, one, {}, false}, now_ms).ok());
-  CHECK(besides_at(disk, "backup", INT64_MAX).empty());
 
   prune_besides(disk, "backup", 45);
   CHECK(disk.read_file("backup/besides").value().starts_with("40 feed"));
