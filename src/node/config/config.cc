@@ -150,6 +150,7 @@ Result<std::string> read_config_file(const std::string& path) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (errno != 0) return Status::from_errno("read " + path, errno);
   text.resize(static_cast<size_t>(file.gcount()));
+  if (text.size() > kMaxConfigBytes) return text;  // The caller refuses it for its size.
   if (const Status is_text = check_text(text, path); !is_text.ok()) return is_text;
   return text;
 }

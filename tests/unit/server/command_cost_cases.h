@@ -20,7 +20,6 @@ struct Data {
   std::string_view linear = {};
   // These grow where Redis's do not, and LIMITS says so.
   std::string_view listed = {};
-  bool cools = true;  // It can leave memory.
   // Its record is one piece however large it is, and is decoded in one turn. LIMITS says so.
   bool is_whole = false;
 };
@@ -81,8 +80,7 @@ inline constexpr Data kData[] = {
              "HEXPIREAT big 4000000000 FIELDS 1 #, HPEXPIREAT big 4000000000000 FIELDS 1 #, "
              "HPERSIST big FIELDS 1 1, HTTL big FIELDS 1 1, HPTTL big FIELDS 1 1, "
              "HEXPIRETIME big FIELDS 1 1, HPEXPIRETIME big FIELDS 1 1, HGETDEL big FIELDS 1 #, "
-             "HGETEX big EX 99 FIELDS 1 #, HSETEX big EX 99 FIELDS 1 # v",
-     .cools = false},
+             "HGETEX big EX 99 FIELDS 1 #, HSETEX big EX 99 FIELDS 1 # v"},
     {.name = "set",
      .script = "for i = 1, n do call('SADD', 'big', e(i)) end",
      .flat = "SCARD big, SADD big v, SREM big @, SISMEMBER big @, SMISMEMBER big @ v, SPOP big, "

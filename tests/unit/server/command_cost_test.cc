@@ -289,7 +289,7 @@ TEST_CASE("command cost: only the listed commands take longer turns on more data
       const std::string title =
           fmt::format("{}, {}: ", data.name, kStateNames[static_cast<size_t>(state)]);
       Subject small(data, kSmall, state), large(data, kLarge, state);
-      CHECK_MESSAGE(large.measure("PING").cooled == (state == State::kCold && data.cools), title);
+      CHECK_MESSAGE(large.measure("PING").cooled == (state == State::kCold), title);
       check_cases(data, title, small, large, needed);
       if (!small.has_value()) continue;
       check_cases(kAnyValue, title, small, large, needed);
