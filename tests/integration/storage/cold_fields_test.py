@@ -4,6 +4,7 @@ The fixtures check that each server's resident memory keeps its bound, also at a
 """
 import concurrent.futures
 import random
+import signal
 import time
 
 import pytest
@@ -63,12 +64,15 @@ def test_a_search_fetches_due_hashes_in_the_background():
 def test_a_hash_whose_page_is_lost_can_be_deleted_although_the_log_is_full():
     with Server(LIMIT, "engine.wal_bytes=16mb") as server, server.client(timeout=60) as c:
         send(c, (("HSET", "big", i, NOISE[i % 100:][:1000]) for i in range(24_000)))
-        c("SAVE")
+        wait_for("a checkpoint", lambda: c("SAVE"))
         c("HSET", "big", *(word for i in range(0, 24_000, 40) for word in (i, "new")))
+        server.process.send_signal(signal.SIGSTOP)  # No checkpoint is to read the pages meanwhile.
         with open(server.directory / "data/data", "r+b") as data:
             size = data.seek(0, 2) - data.seek(1 << 20)
             data.write(bytes(size))
-        check("delete the key" in c.error("SAVE"), "a checkpoint has ended")
+        server.process.send_signal(signal.SIGCONT)
+        wait_for("a stuck checkpoint",
+                 lambda: c.pipeline([("SAVE",)]) and "a checkpoint cannot end" in server.log())
         with server.client(timeout=60) as writer:
             def write():
                 send(writer, (("SET", "other", NOISE) for _ in range(1000)), 1)
