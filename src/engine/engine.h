@@ -389,7 +389,7 @@ class Engine {
   virtual DeviceState device() const { return {}; }
   bool out_of_space() const { return device().out_of_space; }
   virtual EngineStats stats() const = 0;
-  // It lives until the engine is opened or closed.
+  // The monitor lives until the engine is opened or closed.
   virtual EngineMonitor& monitor() const {
     static EngineMonitor none;
     return none;

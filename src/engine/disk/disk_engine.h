@@ -75,7 +75,7 @@ class DiskEngine final : public Engine {
     store_->records.fetch_segment(shard, place, visit, done);
   }
 
-  // These may be asked while no store is open.
+  // The figures of the log and the device may be asked while no store is open.
   uint64_t log_bytes() const override { return store_ ? store_->logs.bytes() : 0; }
   uint64_t log_bytes_of(ShardId id) const override {
     return store_ ? store_->logs.bytes_of(id) : 0;

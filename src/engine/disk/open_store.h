@@ -21,8 +21,8 @@ struct DiskEngineOptions {
   // The store is one of those of machine.processes, so it has no copies either.
   bool of_machine = false;
   uint64_t wal_step_bytes = 64ULL << 20;
-  // It takes all of it by and by, while it is used already: who makes the store cannot wait for
-  // that.
+  // The log grows to its full size while it is in use already, because the maker of the store
+  // cannot wait for that.
   bool fills_wal = false;
   uint64_t grow_bytes = 64ULL << 20;  // the data file grows by at least so much
   bool wait_for_media = true;         // false: completions do not wait (durability interval, none)

@@ -492,7 +492,8 @@ void Backend::relieve() {
 
 // `refusal`: of the node, empty if it said nothing.
 void Backend::fail_all(std::string_view refusal) {
-  const bool lacks_key = refusal.starts_with("-WRONGPASS") && greeting_.vouches();  // for now
+  // A node that has just started may not have the others' key yet.
+  const bool lacks_key = refusal.starts_with("-WRONGPASS") && greeting_.vouches();
   const bool is_answer = options_.answers_refusal && !refusal.empty() && !lacks_key &&
                          classify_refusal(refusal).kind == RefusalKind::kNone;
   const uint64_t sent = queue_.sent();

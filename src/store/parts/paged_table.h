@@ -103,7 +103,7 @@ class PagedTable {
   // The first cold pages with a field that is due, as many as may be read at a time.
   std::vector<Part*> cold_due_pages(int64_t now_ms) const;
   std::vector<Part*> due_pages(int64_t now_ms) const;
-  // These two also look at cold pages, of which they keep only the DueCounts.
+  // count_due() and has_live_field() also look at cold pages, and keep only their DueCounts.
   uint64_t count_due(int64_t now_ms);
   bool has_live_field(int64_t now_ms);
 

@@ -90,7 +90,7 @@ const HashTable* hash_table(const Collection& hash);
 inline constexpr int64_t kNoFieldExpires = INT64_MAX;
 // When the first field expires. O(1).
 int64_t hash_next_expiry_ms(const Collection& hash);
-// The same of a hash as encode() gives it.
+// When the first field expires in a hash as encode() gives it.
 int64_t encoded_next_expiry_ms(std::string_view encoded);
 // Takes a step for each field that is due.
 uint64_t hash_count_due(const Collection& hash, int64_t now_ms);

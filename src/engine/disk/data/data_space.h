@@ -56,7 +56,7 @@ class DataSpace {
 
   // Tries until it succeeds, in the order of the calls.
   void when_space(std::function<bool()> attempt);
-  // The same for what may not be done between begin_root() and resume().
+  // Works like when_space(), for what may not be done between begin_root() and resume().
   void when_open(std::function<bool()> attempt);
   // A write has failed: all that waits is tried once more, so that it learns of that.
   void fail();

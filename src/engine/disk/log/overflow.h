@@ -29,7 +29,7 @@ class LogOverflow {
   // names it until `done` runs, or `done` looks.
   void fetch(const SpilledGroup& spilled, Engine::LogRead done, Wait wait = Wait::kNo);
   void fetch(const WalRecord& record, Engine::LogRead done, Wait wait = Wait::kNo);
-  // The same, but waits for the device.
+  // Returns a group's entries as fetch() does, but waits for the device.
   Result<std::string> read(const auto& group) {
     Result<std::string> entries = std::string();
     fetch(group, [&entries](Result<std::string> found) { entries = std::move(found); }, Wait::kYes);
@@ -38,7 +38,7 @@ class LogOverflow {
 
   // The ring names the extent in that block, so it stays taken until the ring is trimmed behind it.
   void hold(const Extent& extent, uint64_t block) { held_.push_back({extent, block}); }
-  // The same of extents that an earlier block has named so far.
+  // Extents that an earlier block has named stay taken until the ring is trimmed behind this one.
   void hold_longer(const std::vector<Extent>& extents, uint64_t block);
   void trim(uint64_t block);
   // At open: holds what the record names. Gives the size of its group, and its large values.

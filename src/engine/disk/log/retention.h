@@ -32,7 +32,7 @@ class LogRetention {
   bool move_retired_log(ShardId shard);
   // Carries the oldest log forward if it is stuck. LogAppender calls this when the ring is crowded.
   void make_room_soon();
-  // The same, also after an attempt that has failed.
+  // Works like make_room_soon(), also after an attempt that has failed.
   void try_again();
   // The store closes.
   void stop();

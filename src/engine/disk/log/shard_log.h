@@ -113,7 +113,7 @@ class ShardLogs {
   void release(ShardId shard, Seq seq);
   void erase(ShardId shard) { logs_.erase(shard); }
   void note_activity(ShardId shard);
-  // The same, and the live log gets a version that no log has had, so a copy of it is outdated.
+  // Notes activity, and gives the live log a version that none has had, so its copies are outdated.
   void note_change(ShardId shard);
 
  private:
