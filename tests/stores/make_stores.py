@@ -11,7 +11,7 @@ import sys
 import time
 
 from fixtures import filler
-from fixtures.harness import check
+from fixtures.harness import ReplyError, check, run
 from fixtures.stores import Deployment, Stored
 
 DEPLOYMENTS = ["disk", "rocks", "processes", "group", "rocks-group", "cluster"]
@@ -29,6 +29,19 @@ def pack(target, directory, *paths):
                     "--use-compress-program=xz --lzma2=preset=6,dict=32MiB", "--file", target.file,
                     "--directory", directory, *paths], check=True)
     print(f"{target}: {target.file.stat().st_size} bytes", flush=True)
+
+
+def write(deployment, stage):
+    """Old gateways leave some commands to the coordinators, of which only the leader obeys."""
+    def send(*command):
+        try:
+            return c(*command)
+        except ReplyError as error:
+            check("the coordinators do this" in str(error), error)
+        return run("redis-cli", "-c", "-h", deployment.host, "-p", deployment.ports["c1"], *command)
+
+    with deployment.client() as c:
+        filler.write(send, deployment.source.facts(), stage)
 
 
 def cut_into_pages(deployment):
@@ -57,13 +70,11 @@ def backed_up(deployment, program, target):
 
 
 def make(target, program, origin=None):
-    facts = target.facts()
     with Deployment(target, empty=True) as deployment, contextlib.ExitStack() as backups:
         deployment.start(binary=origin or program)
         deployment.ask("MGET", "key0")
         time.sleep(SETTLE_SECONDS)
-        with deployment.client() as c:
-            filler.write(c, facts, "saved")
+        write(deployment, "saved")
         if origin or target.kind == "rocks":  # RocksDB turns its log into a table when it starts.
             deployment.start(binary=program)
             deployment.ask("DBSIZE")
@@ -77,8 +88,7 @@ def make(target, program, origin=None):
         if "m3" in deployment.nodes:
             deployment.kill("m3")
             deployment.ask("DEL", "absent")
-        with deployment.client() as c:
-            filler.write(c, facts, "logged")
+        write(deployment, "logged")
         deployment.check_contents()
         time.sleep(3 * SETTLE_SECONDS if target.kind in BACKUPS else 1)
         backups.close()
