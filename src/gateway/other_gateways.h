@@ -3,7 +3,7 @@
 // which passes their messages on (server/gateways/gateway_hub.h).
 //
 // A gateway that is silent for kPatienceMs is left out of the answers, and is not waited for again
-// until it is heard. Without a hub, or with one of an older version, there are no others.
+// until it is heard. Without a hub, there are no others.
 //
 // Threads: the reactor's only.
 #pragma once

@@ -1,6 +1,5 @@
-// See sentinel.h. A beat has the gateway's number, run ID, address and the time since when it is
-// healthy. Since 0.3.0 these are followed by its Sentinel and read ports, its claim, and whether it
-// leads.
+// See sentinel.h. A beat has the gateway's number, run ID, address, the time since when it is
+// healthy, its Sentinel and read ports, its claim, and whether it leads.
 #include "gateway/sentinel.h"
 
 #include <algorithm>
@@ -31,12 +30,11 @@ bool parse_peer(CommandArgs words, uint64_t* number, Sentinel::Peer* peer) {
   const auto read = [words](size_t i, auto* to) {
     return parse_number(words[i], to) == std::errc();
   };
-  if (words.size() < 4 || !read(0, number) || !read(3, &peer->healthy_since_ms)) return false;
+  if (words.size() < 8 || !read(0, number) || !read(3, &peer->healthy_since_ms)) return false;
   peer->run_id = words[1];
   if (const Result<Address> address = Address::parse(words[2]); address.ok()) {
     peer->address = address.value();
   }
-  if (words.size() < 8) return true;
   peer->leads = words[7] == "1";
   return read(4, &peer->sentinel_port) && read(5, &peer->read_port) && read(6, &peer->claim);
 }

@@ -195,12 +195,6 @@ bool read_library_header(std::string_view code, std::string* name, std::string_v
   return false;
 }
 
-bool has_plain_header(const Library& library) {
-  std::string_view line = std::string_view(library.code).substr(0, library.code.find('\n'));
-  if (line.ends_with(' ')) line.remove_suffix(1);
-  return equals_ignoring_case(line, "#!lua name=" + library.name);
-}
-
 Functions::Functions(const ScriptLimits& limits, const Keyspace& keyspace)
     : limits_(limits), keyspace_(keyspace) {
   make_machine();

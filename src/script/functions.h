@@ -107,7 +107,5 @@ class Functions {
 // inline request. False with the reason, an error line.
 bool read_library_header(std::string_view code, std::string* name, std::string_view* body,
                          std::string* error);
-// Whether that line has neither quotes nor further blanks, so that releases before 0.3.0 read it.
-bool has_plain_header(const Library& library);
 
 }  // namespace holdfast

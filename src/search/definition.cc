@@ -181,11 +181,6 @@ Result<Definition> Definition::with_fields(Words more) const {
   return decode(name, all);
 }
 
-bool Definition::needs_new_release() const {
-  return std::ranges::any_of(
-      fields, [](const Field& field) { return field.number_type != NumberType::kFloat32; });
-}
-
 // Whatever sorts between a prefix and a key that has it would begin with that prefix too.
 bool Definition::covers(std::string_view key) const {
   const auto behind = std::ranges::upper_bound(shortest_prefixes, key, std::less<>());

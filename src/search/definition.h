@@ -77,8 +77,6 @@ struct Definition {
   // With more fields, which are written as after SCHEMA.
   Result<Definition> with_fields(Words more) const;
 
-  // Releases before 0.2.0 cannot parse it.
-  bool needs_new_release() const;
   bool covers(std::string_view key) const;
   bool is_stop_word(std::string_view word) const;
   // The place among `fields` of the one with that name.

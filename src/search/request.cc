@@ -64,7 +64,7 @@ Result<Request> Request::parse(Words words) {
     } else if (in.take("WITHSCORES")) {
       request.with_scores = true;
     } else if (in.take("WITHSORTKEYS")) {
-      request.sort_keys_at.push_back(words.size() - in.left() - 1);
+      request.with_sort_keys = true;
     } else if (in.take("NOSTOPWORDS")) {
       request.options.no_stop_words = true;
     } else if (in.take("INFIELDS")) {

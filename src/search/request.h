@@ -18,9 +18,8 @@ struct Request {
   static constexpr int64_t kMaxTimeoutMs = 5000;
   // A gateway adds this option, with the statistics of all shards.
   static constexpr std::string_view kStatisticsOption = "_STATISTICS";
-  // A gateway asks for a NodePart by naming a scorer that begins with this, and then the real one.
-  // Older nodes ignore that, while they would refuse an option, and with any parameter would take a
-  // tag that begins with a dollar sign for one.
+  // A gateway sends its `wish` as the name of a scorer that begins with this, and then the real
+  // one.
   static constexpr std::string_view kWishPrefix = "_gateway:";
   static constexpr std::string_view kTimedOut = "Timeout limit was reached";
   static constexpr std::string_view kOtherScorer = "ERR only SCORER BM25STD is supported";
@@ -33,16 +32,13 @@ struct Request {
   std::optional<std::string> sort_by;
   bool descending = false;
   uint64_t offset = 0, count = 10;
-  uint64_t most_matches = UINT64_MAX;
 
   std::optional<std::string> wish;  // of a gateway: PageBounds or a RowsWish, encoded
   PageBounds bounds;
 
   bool has_other_scorer = false;
   bool with_scores = false;
-  // Where WITHSORTKEYS stands among the words. A gateway leaves it out, because release 0.2.0
-  // refuses it, and every node sends the ranks anyway.
-  std::vector<size_t> sort_keys_at;
+  bool with_sort_keys = false;
   bool no_content = false;
   bool whole_content = true;
   bool with_distance = true;       // also if `returned` does not name it

@@ -23,7 +23,6 @@ struct FieldWriter {
   void one(double number) { put_fixed(out, number); }
   void one(float number) { put_fixed(out, number); }
   void operator()(const auto&... fields) { (one(fields), ...); }
-  // An older reader takes the bytes as long as this last field is empty.
   void unless_empty(const std::string& text) {
     if (!text.empty()) one(text);
   }
@@ -181,12 +180,12 @@ std::optional<PageBounds> PageBounds::decode(std::string_view bytes) {
   return bounds;
 }
 
-// Release 0.2.0 takes no further field, so orders_untyped travels as the lowest bit of the offset.
-// Such a node then sends one more row, and such a gateway never sets the bit.
+// The offset travels with its lowest bit set, or a node of 0.3.0 would sort the numbers in fields
+// outside the index by their bytes.
 std::string RowsWish::encode() const {
   HF_ASSERT(offset % 2 == 0);
   RowsWish sent = *this;
-  if (orders_untyped) ++sent.offset;
+  ++sent.offset;
   return encoded(kWishFields, sent);
 }
 
@@ -195,7 +194,6 @@ std::optional<RowsWish> RowsWish::decode(std::string_view bytes) {
   if (!decode_into(bytes, kWishFields, wish) || wish.start.size() > kMostStartBytes) {
     return std::nullopt;
   }
-  wish.orders_untyped = wish.offset % 2 == 1;
   wish.offset -= wish.offset % 2;
   return wish;
 }
@@ -203,7 +201,6 @@ std::optional<RowsWish> RowsWish::decode(std::string_view bytes) {
 std::string NodePart::encode() const { return encoded<kPartVersion>(kPartFields, *this); }
 
 std::optional<NodePart> NodePart::decode(std::string_view bytes) {
-  if (bytes.starts_with(char{kResultsVersion})) return NodePart{{}, std::string(bytes), {}};
   NodePart part;
   if (!decode_into<kPartVersion>(bytes, kPartFields, part)) return std::nullopt;
   return part;

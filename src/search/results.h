@@ -88,8 +88,8 @@ struct Results {
   Order order;
   uint64_t total = 0;  // of the matches, before KNN has chosen
   std::vector<Hit> hits;
-  // This flag tells the rank of an empty text from that of the number 0. Older gateways take no
-  // further field here, so it travels as NodePart::kByText.
+  // This flag tells the rank of an empty text from that of the number 0. It travels as
+  // NodePart::kByText.
   bool is_by_text = false;
 
   // False if the other shards have another definition.
@@ -116,25 +116,23 @@ struct RowsWish {
   static constexpr size_t kMostStartBytes = 64 << 10;
 
   bool with_contents = true;
-  std::string start = {};       // an encoded row; empty: all rows count
-  uint64_t offset = 0;          // With `start`, this replaces the stage's own. It is even.
-  bool orders_untyped = false;  // Numbers in fields outside the index sort as numbers.
+  std::string start = {};  // an encoded row; empty: all rows count
+  uint64_t offset = 0;     // With `start`, this replaces the stage's own. It is even.
 
   std::string encode() const;
   static std::optional<RowsWish> decode(std::string_view bytes);
 };
 
-// A node's answer to a gateway that has sent a Request::wish.
+// A node's answer to a gateway's search or aggregation.
 struct NodePart {
   static constexpr std::string_view kByText = "text";
 
-  std::vector<uint64_t> shards;  // that were searched; empty if the node is too old to say
+  std::vector<uint64_t> shards;  // that were searched
   std::string results;           // encoded
   std::string rows;              // see Pipeline::merge_next(); of a search, kByText or empty
   uint64_t skipped = 0;          // rows that come before RowsWish::start
 
   std::string encode() const;
-  // Also takes the bare results with which an older node answers.
   static std::optional<NodePart> decode(std::string_view bytes);
 };
 

@@ -209,11 +209,11 @@ void cluster_info_figures(const ClusterMap& map, const IsUp& is_up, MetricSheet&
   t.gauge("cluster_map_revision", "holdfast_cluster_map_revision", map.revision,
           "Revision of the cluster map that this node has.");
   t.gauge("cluster_transactions", "holdfast_cluster_transactions",
-          MetricValue::word(map.transactions, "on", "off"),
-          "1 (on) if a request may use keys of several shards.");
+          MetricValue::word(true, "on", "off"),
+          "Always 1 (on): a request may use keys of several shards.");
   t.gauge("cluster_store_format", "holdfast_cluster_store_format",
           static_cast<uint64_t>(map.format),
-          "Lowest format of the cluster's stores; 4 once the upgrade to 0.2.0 is finished.");
+          "Lowest format of the cluster's stores; 6 once the upgrade to 0.4.0 is finished.");
 }
 
 std::string cluster_info_text(const ClusterMap& map, const IsUp& is_up) {

@@ -79,7 +79,7 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   // A gateway that wants all keys counted asks one node for all slots.
   const bool counts_all = command->full_name == "dbsize" && settings.db == 0 &&
                           request.slots != nullptr && *request.slots == std::vector{kAllSlots} &&
-                          can_run_over_shards(*command, server_.hooks());
+                          can_run_over_shards(*command);
   route.spans = has_spanned || counts_all ||
                 (queue != nullptr && (queue->checks_watch() || queue->is_gathered()));
   visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
@@ -152,9 +152,8 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     const auto wake = [this] {
       if (block_reason_ == BlockReason::kShards) unblock();
     };
-    const bool shares = of_gateway() && !starts_over && !traced && !request.guards &&
-                        tracking == nullptr &&
-                        server_.hooks().cluster_map()->allows(StoreFormat::kOf02);
+    const bool shares =
+        of_gateway() && !starts_over && !traced && !request.guards && tracking == nullptr;
     CrossShard& all = *server_.cross_shard();
     const CrossShardRequest::Host host{
         server_.reactor(),   all.home(*route.shard), shares ? &all.line() : nullptr,

@@ -111,10 +111,9 @@ bool MemoryLimit::policy_has_keys() const {
 void MemoryLimit::want(const Object& object) {
   const uint64_t size = object.cold() ? object.cold_size().bytes : object.memory();
   if (bytes() == 0 || size < large_mark(bytes())) return;
-  const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
   const bool has_pages =
       (is_queue(object.type()) && !object.cold()) || paged_table(&object) != nullptr;
-  if (has_parts && has_pages) return;                      // They can go one by one.
+  if (has_pages) return;                                   // They can go one by one.
   if (wanted_.bytes > 0 && wanted_.key != object.key()) {  // the one before may go now
     exhausted_ = false;
     for (const auto& hosted : hosted_) {
@@ -143,7 +142,7 @@ void MemoryLimit::want_all(const Command& command, std::span<const std::string_v
 // but that change may be refused for want of memory.
 void MemoryLimit::cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const Object& object) {
   const Parts* pages = pages_of(object, shard.keyspace().limits());
-  if (pages == nullptr || !shard.engine().info().parts) return;
+  if (pages == nullptr) return;
   if (wanted_.key == key.bytes) wanted_ = {};
   if (pages->home() != nullptr || shard.failed()) return;
   if (object.has_ref()) shard.checkpoint().rewrite(db, key, object.ref());

@@ -210,10 +210,6 @@ std::string Router::refusal_of_database(const Route& route, int db) const {
   if (route.slot == Route::kNoSlot || route.shard == nullptr) return {};
   Keyspace& keyspace = route.shard->keyspace();
   if (keyspace.size(static_cast<DbId>(db)) > 0) return {};
-  if (hooks_.shared != nullptr && hooks_.shared->peer_without(kFeatureShared) != 0) {
-    return "ERR node " + std::to_string(hooks_.shared->peer_without(kFeatureShared)) +
-           " has an older version: upgrade it before you use other databases than 0";
-  }
   if (keyspace.physical(db) == db) return {};
   return "ERR database " + std::to_string(db) +
          " was swapped before this server joined a cluster: use another one";

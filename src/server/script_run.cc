@@ -309,7 +309,7 @@ bool ScriptRun::may_start_over_for(const Command& command, std::span<const std::
       context.origin.may_span_shards() ||
       (refused && any_slot_ && may_span_node(session_of(context), server_) &&
        is_at_node(server_.router().route_of_keys(context.client.settings.db, command, args)));
-  return may && can_run_over_shards(command, server_.hooks());
+  return may && can_run_over_shards(command);
 }
 
 // Scripts may outgrow the bound together after they were admitted. One is ended only if admit()

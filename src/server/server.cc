@@ -262,10 +262,6 @@ void Server::every_100ms() {
   hub_.look();
   old_replies_.drop(shards_, clock());
   subscriber_links_.every_100ms();
-  const auto upgrades = [](Shard& shard) {
-    return !shard.engine().info().allows(StoreFormat::kOf02);
-  };
-  if (shards_.any(upgrades)) hub_.note_upgrading();
   blocked_keys_.look_at_due(now_ms);
   serve_ready_keys();
   executor_.imports =

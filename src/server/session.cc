@@ -216,7 +216,7 @@ void Session::take_tag(std::span<const std::string_view> args) {
     tag = {};
     return close_now("a tag that is none");
   }
-  tag.is_lone = tag.first == 0 && of_gateway() && gateway->has_features;
+  tag.is_lone = tag.first == 0 && of_gateway();
   if (tag.is_lone) tag.first = tag.number;
 }
 

@@ -170,7 +170,7 @@ void Session::repeat_call(int64_t after_ms) {
 void Session::input_waits() {
   if (block_reason_ == BlockReason::kAwait) end_block({});
   const bool pops = block_reason_ == BlockReason::kKeys && key_wait_->migration == nullptr;
-  if (pops && of_gateway() && gateway->has_features) end_block(kWithdrawn);
+  if (pops && of_gateway()) end_block(kWithdrawn);
 }
 
 void Session::forget_key_wait() {

@@ -159,19 +159,19 @@ Async<> send_in_portions(GatewaySession& session, GatheredRequests rest) {
 // Whatever the gateway would have to check for each command keeps a client's requests apart.
 bool may_gather(GatewaySession& session, const ClientRequest& request) {
   const Topology& topology = session.nodes.topology;
-  if (request.traced || session.settings.db != 0 || !topology.spans_shards()) return false;
+  if (request.traced || session.settings.db != 0 || !topology.spans_shards) return false;
   const bool is_joint = may_read_jointly(session, request);
   if (request.last && !is_joint) return false;
   const QueuedTransaction::Queue& queue = session.transaction.queue();
-  bool fits = topology.map().allows(StoreFormat::kOf02);
+  bool fits = false;
   if (request.plan->route == CommandRoute::kSplit) {
     fits = is_command_to_gather(request) && !session.forwarder.splits() &&
            session.forwarder.slots_of(0, *request.command, request.args).several;
   } else if (request.command->has(kRunsQueue)) {
-    fits = fits && queue.spans && !queue.is_mixed() && !queue.runs_scripts && !queue.publishes &&
+    fits = queue.spans && !queue.is_mixed() && !queue.runs_scripts && !queue.publishes &&
            !session.multi_refused && !session.links.watch.lost;
   } else {
-    fits = fits && is_script_to_gather(session, request);
+    fits = is_script_to_gather(session, request);
   }
   return fits && !session.links.are_needed() && (is_joint || session.user->unrestricted()) &&
          session.settings.reply_mode == ReplyMode::kOn &&

@@ -72,7 +72,7 @@ Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, 
     append_joined(take_joined(&rest), &bytes);
   }
   if (!go_as_one_command(requests)) {
-    if (requests.size() > 1 && session.nodes.topology.map().allows(StoreFormat::kOf02)) {
+    if (requests.size() > 1) {
       bytes += is_joint ? encode_command({"GATEWAY", "GATHERED", "JOINT"})
                         : encode_command({"GATEWAY", "GATHERED"});
       ++commands;

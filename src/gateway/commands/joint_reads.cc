@@ -79,7 +79,6 @@ bool may_read_jointly(GatewaySession& session, const ClientRequest& request) {
   return request.last && request.plan->route == CommandRoute::kSplit && !request.plan->writes &&
          request.args.size() <= kMostKeysOfJointRead &&
          request.raw.size() <= kMostBytesOfJointRead &&
-         session.nodes.topology.map().allows(StoreFormat::kOf03) &&
          needs_several_nodes(session.nodes.topology, request) && may_send_transactions(session);
 }
 

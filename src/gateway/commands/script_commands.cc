@@ -94,8 +94,7 @@ constexpr PlanRow kScriptPlans[] = {
 // Returns the one slot of a function's keys, or -1 if no node can be told to keep it there.
 int slot_to_stay_in(GatewaySession& session, const ClientRequest& request) {
   if (request.queued || request.traced || request.args[1].size() > FunctionReaches::kMaxNameBytes ||
-      session.nodes.options().gateway_ordered ||
-      !session.nodes.topology.map().allows(StoreFormat::kOf03)) {
+      session.nodes.options().gateway_ordered) {
     return -1;
   }
   const auto [slot, several] =
@@ -141,7 +140,7 @@ bool note_script(GatewaySession& session, ClientRequest& request) {
   if (use == ScriptUse::kBySha && script != nullptr && request.scripts.empty()) {
     use_script(session, request, script);
   }
-  if (session.nodes.topology.spans_shards() && !session.nodes.options().gateway_declared_keys &&
+  if (session.nodes.topology.spans_shards && !session.nodes.options().gateway_declared_keys &&
       !mutant(Mutant::kOvertakeScript)) {
     if (use == ScriptUse::kFunction) return note_function(session, request);
     if (script != nullptr && !script->reach) {

@@ -60,18 +60,6 @@ Async<std::optional<std::vector<Part>>> ask_for_parts(GatewaySession& session, C
   co_return std::nullopt;
 }
 
-// Nothing if the command has been answered with an error.
-Async<std::optional<search::IndexFacts>> ask_for_facts(GatewaySession& session, CommandArgs args) {
-  auto parts = co_await ask_for_parts<search::IndexFacts>(session, args);
-  if (!parts) co_return std::nullopt;
-  for (size_t i = 1; i < parts->size(); ++i) {
-    if (parts->front().add(std::move((*parts)[i]))) continue;
-    session.replies.error(kIndexesDiffer);
-    co_return std::nullopt;
-  }
-  co_return std::move(parts->front());
-}
-
 // One FT.SEARCH or FT.AGGREGATE, for which the nodes may be asked several times.
 class Inquiry {
  public:
@@ -82,49 +70,21 @@ class Inquiry {
 
   // Asks all shards, and adds up their answers. False if the command has been answered with an
   // error. Scores need a first round, in which the shards count their words.
-  Async<bool> ask() {
+  Async<bool> ask(std::string wish) {
+    wish_ = std::move(wish);
     const bool is_answered = co_await ask_once();
     if (!is_answered || !results.statistics) co_return is_answered;
     statistics_ = results.statistics->encode();
     co_return co_await ask_once();
   }
 
-  // Asks for the rows of an aggregation. Release 0.2.0 sorts fields outside the index by their
-  // bytes, and rows get lost unless all nodes use one order. So if only some have sorted them as
-  // numbers, all are asked again for the older order.
-  Async<bool> ask_for_rows(const search::Aggregation& plan, search::RowsWish wanted) {
-    std::string by_bytes = wanted.encode();
-    wanted.orders_untyped = true;
-    wish = wanted.encode();
-    const bool is_answered = co_await ask();
-    if (!is_answered || nodes_agree_on_types(plan.inputs.size())) co_return is_answered;
-    wish = std::move(by_bytes);
-    co_return co_await ask();
-  }
-
   bool wants_contents = true;
-  std::optional<std::string> wish;  // see Request::wish; nothing: ask as older gateways do
 
   search::Results results;
   std::vector<std::string> rows;
   uint64_t skipped = 0;
-  bool has_older_node = false;
 
  private:
-  bool nodes_agree_on_types(size_t inputs) const {
-    std::set<std::vector<size_t>> answers;
-    for (const std::string& part : rows) {
-      Reader in(part);
-      in.varint();  // the number of rows that have arrived
-      std::vector<size_t> untyped;
-      for (size_t i = 0; i < inputs; ++i) {
-        if (in.varint() == search::kUntypedInput) untyped.push_back(i);
-      }
-      answers.insert(std::move(untyped));
-    }
-    return answers.size() <= 1;
-  }
-
   static bool repeats_shard(const std::vector<search::NodePart>& parts) {
     std::set<uint64_t> seen;
     for (const search::NodePart& part : parts) {
@@ -139,8 +99,8 @@ class Inquiry {
   // different moments. Then all are asked again, by the map that those requests have brought.
   Async<bool> ask_once() {
     std::vector<std::string_view> words(args_.begin(), args_.end());
-    const std::string scorer = std::string(search::Request::kWishPrefix) + wish.value_or("");
-    if (wish) words.insert(words.end(), {"SCORER", scorer, "SCORER", "BM25STD"});
+    const std::string scorer = std::string(search::Request::kWishPrefix) + wish_;
+    words.insert(words.end(), {"SCORER", scorer, "SCORER", "BM25STD"});
     if (!statistics_.empty()) {
       words.insert(words.end(), {search::Request::kStatisticsOption, statistics_});
     }
@@ -157,7 +117,6 @@ class Inquiry {
   bool add_up(std::vector<search::NodePart> parts) {
     rows.clear();
     skipped = 0;
-    has_older_node = false;
     for (search::NodePart& part : parts) {
       std::optional<search::Results> found = search::Results::decode(part.results);
       if (found && &part == &parts.front()) {
@@ -166,7 +125,6 @@ class Inquiry {
         session_.replies.error(kIndexesDiffer);
         return false;
       }
-      has_older_node = has_older_node || part.shards.empty();
       skipped += part.skipped;
       if (!part.rows.empty()) rows.push_back(std::move(part.rows));
     }
@@ -176,6 +134,7 @@ class Inquiry {
   GatewaySession& session_;
   const CommandArgs args_;
   const int64_t end_ns_;
+  std::string wish_;  // see Request::wish
   std::string statistics_;
 };
 
@@ -219,18 +178,14 @@ Async<> index_drop(GatewaySession& session, ClientRequest& request) {
 }
 
 Async<> index_info(GatewaySession& session, ClientRequest& request) {
-  const auto facts = co_await ask_for_facts(session, request.args);
-  if (!facts) co_return;
-  session.replies.answer(
-      [&](ReplyWriter& reply) { reply_index_info(reply, request.args[1], *facts, {}); });
-}
-
-std::vector<std::string_view> words_for_nodes(CommandArgs args, const search::Request& query) {
-  std::vector<std::string_view> words{args[0], args[1]};
-  for (size_t i = 2; i < args.size(); ++i) {
-    if (!std::ranges::binary_search(query.sort_keys_at, i - 2)) words.push_back(args[i]);
+  auto parts = co_await ask_for_parts<search::IndexFacts>(session, request.args);
+  if (!parts) co_return;
+  search::IndexFacts& facts = parts->front();
+  for (search::IndexFacts& part : std::span(*parts).subspan(1)) {
+    if (!facts.add(std::move(part))) co_return session.replies.error(kIndexesDiffer);
   }
-  return words;
+  session.replies.answer(
+      [&](ReplyWriter& reply) { reply_index_info(reply, request.args[1], facts, {}); });
 }
 
 // Any shard may have all hits up to the end of the page. So unless those are few, the first round
@@ -242,22 +197,17 @@ Async<> index_search(GatewaySession& session, ClientRequest& request) {
   const Result<search::Request> parsed = search::Request::parse(request.args.subspan(2));
   if (!parsed.ok()) co_return session.replies.error(parsed.status().message());
   const search::Request& query = parsed.value();
-  const std::vector<std::string_view> words = words_for_nodes(request.args, query);
-  Inquiry inquiry(session, words, query);
+  Inquiry inquiry(session, request.args, query);
   inquiry.wants_contents = query.no_content || query.offset + query.count <= kFewHits;
   search::Results& results = inquiry.results;
   search::PageBounds bounds;
   const auto has_content = [&](const search::Hit& hit) {
     return inquiry.wants_contents && bounds.contain(results.order, hit);
   };
-  const auto has_text = [](const search::Hit& hit) { return !hit.rank.text.empty(); };
   for (uint64_t margin = 4;; margin *= 8) {
-    inquiry.wish = bounds.encode();
-    const bool has_results = co_await inquiry.ask();
+    const bool has_results = co_await inquiry.ask(bounds.encode());
     if (!has_results) co_return;
-    // Nodes of 0.2.0 do not say that they sort by texts, but any that is not empty shows it.
-    results.is_by_text = std::ranges::count(inquiry.rows, search::NodePart::kByText) > 0 ||
-                         std::ranges::any_of(results.hits, has_text);
+    results.is_by_text = std::ranges::count(inquiry.rows, search::NodePart::kByText) > 0;
     search::PageBounds wider = results.cut_page(margin);
     if (std::ranges::all_of(results.hits, has_content)) break;
     inquiry.wants_contents = true;
@@ -289,10 +239,10 @@ std::unique_ptr<Charge> room_in(GatewaySession& session) {
 
 // An error is the whole reply.
 Async<Result<search::Table>> merged_table(GatewaySession& session, const search::Aggregation& plan,
-                                          Inquiry& inquiry, const search::Definition* index) {
+                                          Inquiry& inquiry) {
   constexpr int64_t kSliceNs = 500'000;
   const FreedInSteps<search::Merger> merger(
-      new search::Merger(plan, std::move(inquiry.results), std::move(inquiry.rows), index,
+      new search::Merger(plan, inquiry.results, std::move(inquiry.rows), nullptr,
                          session.gateway.random().next(), room_in(session)),
       StepwiseDeleter{&session.nodes.context.reactor});
   Clock& clock = session.nodes.clock();
@@ -350,19 +300,19 @@ Async<bool> answer_deep_page(GatewaySession& session, std::string_view index,
   const uint64_t offset = plan.stages.front().offset;
   for (uint64_t margin = 8; plan.shows_contents && margin < offset / 8; margin *= 8) {
     const search::RowsWish ranks{.with_contents = false};
-    bool has_results = co_await inquiry.ask_for_rows(plan, ranks);
-    if (!has_results || inquiry.has_older_node) co_return !has_results;
+    bool has_results = co_await inquiry.ask(ranks.encode());
+    if (!has_results) co_return true;
     plan.marked = offset - margin;
-    Result<search::Table> table = co_await merged_table(session, plan, inquiry, nullptr);
+    Result<search::Table> table = co_await merged_table(session, plan, inquiry);
     if (table.ok() && table.value().size > 0) {
       const std::string& start = table.value().mark;
       if (start.empty() || start.size() > search::RowsWish::kMostStartBytes) co_return false;
       const search::RowsWish page{true, start, 2 * margin};
-      has_results = co_await inquiry.ask_for_rows(plan, page);
-      if (!has_results || inquiry.has_older_node) co_return !has_results;
+      has_results = co_await inquiry.ask(page.encode());
+      if (!has_results) co_return true;
       if (inquiry.skipped > offset || offset - inquiry.skipped > 2 * margin) continue;
       plan.stages.front().offset -= inquiry.skipped;
-      table = co_await merged_table(session, plan, inquiry, nullptr);
+      table = co_await merged_table(session, plan, inquiry);
     }
     co_await reply_table(session, index, plan.cursor, table);
     co_return true;
@@ -370,8 +320,6 @@ Async<bool> answer_deep_page(GatewaySession& session, std::string_view index,
   co_return false;
 }
 
-// An older node sends its matches as texts. Then all nodes are asked for that, so that equal values
-// look alike, and the definition gives them their types.
 Async<> index_aggregate(GatewaySession& session, ClientRequest& request) {
   const Result<search::Aggregation> plan = search::Aggregation::parse(request.args.subspan(2));
   if (!plan.ok()) co_return session.replies.error(plan.status().message());
@@ -379,23 +327,9 @@ Async<> index_aggregate(GatewaySession& session, ClientRequest& request) {
   const bool is_answered =
       co_await answer_deep_page(session, request.args[1], plan.value(), inquiry);
   if (is_answered) co_return;
-  const search::RowsWish all;
-  bool has_results = co_await inquiry.ask_for_rows(plan.value(), all);
+  const bool has_results = co_await inquiry.ask(search::RowsWish().encode());
   if (!has_results) co_return;
-  std::optional<search::Definition> index;
-  if (inquiry.has_older_node) {
-    const std::vector<std::string_view> info{"FT.INFO", request.args[1]};
-    const std::optional<search::IndexFacts> facts = co_await ask_for_facts(session, info);
-    if (!facts) co_return;
-    Result<search::Definition> decoded = search::Definition::decode(info[1], facts->definition);
-    if (!decoded.ok()) co_return session.replies.error(decoded.status().message());
-    index = std::move(decoded.value());
-    inquiry.wish.reset();
-    if (!inquiry.rows.empty()) has_results = co_await inquiry.ask();
-    if (!has_results) co_return;
-  }
-  const Result<search::Table> table =
-      co_await merged_table(session, plan.value(), inquiry, index ? &*index : nullptr);
+  const Result<search::Table> table = co_await merged_table(session, plan.value(), inquiry);
   co_await reply_table(session, request.args[1], plan.value().cursor, table);
 }
 

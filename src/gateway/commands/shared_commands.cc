@@ -112,8 +112,7 @@ Async<> share(GatewaySession& session, ClientRequest& request) {
   const std::string changed = co_await session.ask(change, how);
   if (changed.starts_with("-ERR unknown command")) {
     co_return session.replies.error("ERR '" + request.command->full_name +
-                                    "' is not possible through a gateway to Redis or to an older "
-                                    "Holdfast: upgrade all nodes, or ask each node");
+                                    "' is not possible through a gateway to Redis: ask each node");
   }
   if (!changed.starts_with('-')) {
     learn_new_password(session.gateway, words);

@@ -327,7 +327,7 @@ void SpreadPop::answer() {
 // Where requests may span shards, one that does not wait goes to its home like any other.
 bool is_spread(GatewaySession& session, const ClientRequest& request) {
   const bool goes_home =
-      session.nodes.topology.spans_shards() ? !request.blocks : moves_element(*request.command);
+      session.nodes.topology.spans_shards ? !request.blocks : moves_element(*request.command);
   return !goes_home && !request.traced &&
          session.forwarder.slots_of(session.settings.db, *request.command, request.args).several;
 }

@@ -39,7 +39,7 @@ Async<> subscribe(GatewaySession& session, ClientRequest& request) {
   const Topology& topology = session.nodes.topology;
   const CommandArgs names = request.args.subspan(1);
   for (const std::string_view name : names) {
-    if (kind == SubscriptionKind::kShard && !topology.spans_shards() &&
+    if (kind == SubscriptionKind::kShard && !topology.spans_shards &&
         topology.slot_for(0, name) != topology.slot_for(0, names[0])) {
       co_return session.replies.error(errors::kCrossSlot);
     }

@@ -126,7 +126,7 @@ void Backend::probe() {
 }
 
 void Backend::meet_again() {
-  if (!connected() || !greeting_.knows_meet() || first_ != nullptr) return;
+  if (!connected() || !context_.holdfast || first_ != nullptr) return;
   ask(context_.deployment.request(greeting_.nonce()), [this](std::string_view reply) {
     if (reply.starts_with('+')) context_.deployment.meet(address_, greeting_.nonce(), reply);
   });

@@ -148,7 +148,7 @@ class Backend final : public ConnHandler, private ReplySink {
   void ask(std::string_view bytes, Done done, bool blocks = false);
   // If the connection is idle, the node must now answer on it as soon as on a new one.
   void probe();
-  // Asks the node for its identity again, which it gets when its upgrade is finished.
+  // Asks the node for its identity again, which an empty node gets later.
   void meet_again();
   // For the commands from now on.
   void change_protocol(int protocol);
@@ -184,9 +184,9 @@ class Backend final : public ConnHandler, private ReplySink {
   bool is_in_memory() const { return is_in_memory_; }  // It goes to the node of this process.
   std::vector<uint64_t> throttled;                     // the clients that wait for relief
   bool is_as_gateway() const { return greeting_.is_as_gateway(); }
-  // The node knows GATEWAY FOR, LISTEN and the like.
+  // The node takes GATEWAY FOR, LISTEN and the like: it is no Redis, and the connection has a
+  // login.
   bool has_features() const { return connected() && greeting_.has_features(); }
-  bool knows_lone_writes() const { return has_features() && greeting_.knows_meet(); }
   // The node turns away what would wait on this connection. Until connected(), any Holdfast may.
   bool turns_away() const {
     return options_.shared && (connected() ? greeting_.has_features() : context_.holdfast);

@@ -18,7 +18,7 @@ StoreFormat format_in(std::string_view cluster_info) {
       return std::min(static_cast<StoreFormat>(format), kNewestFormat);
     }
   }
-  return StoreFormat::kAnyRelease;
+  return StoreFormat::kOf03;
 }
 
 // Of a node that does not know its host it is that of the one that was asked.
@@ -174,9 +174,9 @@ void MapPoller::send(Question question, uint32_t skipped_replies) {
   call_->started_ns = asked_ns_ = context_.reactor.clock().mono_ns();
   const std::string bytes = question == Question::kIsHoldfast
                                 ? encode_command({"WITHIN", "0-0"}) + encode_command({"HELLO"})
-                            : question == Question::kSpans ? encode_command({"CLUSTER", "INFO"})
-                            : question == Question::kSlots ? encode_command({"CLUSTER", "SLOTS"})
-                                                           : encode_command({"DBSIZE"});
+                            : question == Question::kFormat ? encode_command({"CLUSTER", "INFO"})
+                            : question == Question::kSlots  ? encode_command({"CLUSTER", "SLOTS"})
+                                                            : encode_command({"DBSIZE"});
   backend_->send(*call_, bytes, false);
 }
 
@@ -197,11 +197,9 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
   if (question_ == Question::kIsHoldfast) {
     const bool hello_to_come = !prefix_unknown && answer.starts_with("-ERR");
     holdfast_ = !prefix_unknown && !hello_to_come;
-    spans_ = false;
-    format_ = StoreFormat::kAnyRelease;
+    format_ = StoreFormat::kOf03;
     send(about_slots(), hello_to_come ? 1 : 0);
-  } else if (question_ == Question::kSpans) {
-    spans_ = answer.find("\ncluster_transactions:on") != std::string::npos;
+  } else if (question_ == Question::kFormat) {
     format_ = format_in(answer);
     send(Question::kSlots);
   } else if (question_ == Question::kPrimary) {
@@ -227,7 +225,6 @@ void MapPoller::note(ClusterMap map, bool unsharded) {
       known_.push_back(node.resp_address);
     }
   }
-  map.transactions = spans_;
   map.format = format_;
   on_map_({std::move(map), unsharded, holdfast_});
 }

@@ -50,7 +50,7 @@ class MapPoller final : public ReplySink {
  private:
   // Each connection goes through these in order, and repeats the last one that applies. Until a
   // cluster has said that its transactions span shards, it is asked that before every kSlots.
-  enum class Question : uint8_t { kIsHoldfast, kSpans, kSlots, kPrimary };
+  enum class Question : uint8_t { kIsHoldfast, kFormat, kSlots, kPrimary };
 
   static constexpr int64_t kEveryMs = 1000;
   static constexpr int64_t kAgainMs = 20;  // between two questions, at least
@@ -61,7 +61,7 @@ class MapPoller final : public ReplySink {
   void ask();
   void send(Question question, uint32_t skipped_replies = 0);
   Question about_slots() const {
-    return holdfast_ && format_ < kNewestFormat ? Question::kSpans : Question::kSlots;
+    return holdfast_ && format_ < kNewestFormat ? Question::kFormat : Question::kSlots;
   }
   void next_node();
   void finish(NodeCall& call);
@@ -76,8 +76,8 @@ class MapPoller final : public ReplySink {
   std::unique_ptr<Backend> leaving_;
   NodeCall* call_ = nullptr;
   Question question_ = Question::kIsHoldfast;
-  bool holdfast_ = false, spans_ = false;
-  StoreFormat format_ = StoreFormat::kAnyRelease;
+  bool holdfast_ = false;
+  StoreFormat format_ = StoreFormat::kOf03;
   std::string answer_;
   TimerId timer_ = 0;
   int64_t due_ns_ = 0;

@@ -79,7 +79,7 @@ void NodeGreeting::reset() {
   steps_.clear();
   answers_.clear();
   identity_.clear();
-  has_features_ = knows_meet_ = false;
+  has_features_ = false;
 }
 
 void NodeGreeting::write() {
@@ -124,7 +124,6 @@ bool NodeGreeting::take(std::string_view piece, bool done, bool failed) {
   steps_.pop_back();
   if (step == Step::kFeatures) has_features_ = !failed;
   if (step != Step::kMeet) return true;
-  knows_meet_ = !failed;
   return context_.deployment.meet(address_, nonce_, std::exchange(identity_, {}));
 }
 

@@ -48,7 +48,6 @@ class NodeGreeting {
 
   // The node's answers to the greeting have shown the following so far.
   bool has_features() const { return has_features_; }
-  bool knows_meet() const { return knows_meet_; }
   std::string_view client_id() const;  // It is empty unless BackendOptions::may_be_silent is set.
   const std::string& nonce() const { return nonce_; }  // of this connection's GATEWAY MEET
 
@@ -71,7 +70,6 @@ class NodeGreeting {
   std::string nonce_;
   bool is_as_gateway_ = false;
   bool has_features_ = false;
-  bool knows_meet_ = false;
 };
 
 }  // namespace holdfast

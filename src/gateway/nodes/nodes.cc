@@ -170,6 +170,7 @@ void Nodes::set_map(ClusterMap map, bool unsharded) {
   }
   const uint64_t before = topology.generation();
   topology.unsharded = unsharded;
+  topology.spans_shards = !unsharded;
   const uint64_t revision = map.revision;
   if (!topology.set_map(std::move(map))) return;
   log_debug("a map came", {{"revision", revision}});
@@ -181,6 +182,7 @@ void Nodes::learned(MapPoller::Learned learned) {
   hooks_.on_doubt();  // The hub is this gateway's only source of shared users.
   const uint64_t before = topology.generation();
   topology.unsharded = learned.unsharded;
+  topology.spans_shards = learned.holdfast && !learned.unsharded;
   context.holdfast = learned.holdfast;
   learned.map.revision = ++learned_revision_;
   topology.set_map(std::move(learned.map));

@@ -49,9 +49,16 @@ bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
   const auto node = reply.starts_with('+') ? Introduction::decode(reply.substr(1)) : std::nullopt;
   const bool proves = node && proves_secret(*node, nonce);
   if (!proves && !(node && node->has_secret) && looks_for_secret()) return false;
-  if (!node) {  // It is an older release, or no Holdfast.
+  if (reply.starts_with("-ERR unknown subcommand")) {  // Redis would not know GATEWAY at all.
+    note_refusal(fmt::format(
+        "the server at {} is not used, because it runs a release before 0.3.0. Stop all nodes, and "
+        "then start them with this release",
+        address));
+    return false;
+  }
+  if (!node) {  // It is no Holdfast.
     if (labelled_) refuse(address, 0);
-    return !labelled_ && !(is_unproven && is_unproven(address));
+    return !labelled_;
   }
   const bool insists = options_.cluster_require_secret && (has_secret_ || !asks_seeds());
   const bool needs_proof = !options_.cluster_secret.empty() && (node->has_secret || insists);

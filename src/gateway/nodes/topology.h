@@ -92,8 +92,8 @@ class Topology {
   bool complete() const { return unowned_ == 0; }
   // One node has all slots and knows nothing of them: keys of different slots may go together.
   bool unsharded = false;
-  // A request may use the keys of several shards, and is atomic.
-  bool spans_shards() const { return map_.transactions; }
+  // A request may use the keys of several shards, and is atomic. A Redis cluster cannot do that.
+  bool spans_shards = false;
   // One shard has all keys of that database.
   bool is_whole(int db) const { return unsharded || db != 0; }
   // The slot by which a key is routed and its commands are kept in order.

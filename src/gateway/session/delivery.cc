@@ -132,13 +132,12 @@ void Delivery::number_write(NodeCall& call) {
     call.number = nodes_.series.next_number++;
 }
 
-// A released node would not remember such a script at all. Nor can a node that leads all shards,
-// because there it may write to several.
+// A node that leads all shards would not remember such a script, because there it may write to
+// several.
 void Delivery::number_at(SlotId home, NodeCall& call) {
   const Topology& topology = nodes_.topology;
   size_t ranges = 0;  // In a map from seeds, only its ranges show that a node has several shards.
   for (const ClusterShard& shard : topology.map().shards) ranges += shard.slots.size();
-  if (!topology.map().allows(StoreFormat::kOf02)) return;
   if (ranges > 1 && topology.slots_of_all().size() == 1) return;
   nodes_.series.next_number += (home - nodes_.series.next_number) % kSlotCount;
   number_write(call);
@@ -154,8 +153,7 @@ std::string_view Delivery::tag_of(const NodeCall& call, const Backend& backend) 
   // on a shared connection.
   const bool is_last =
       call.blocks() || call.result != nullptr || (!is_named_ && backend.turns_away());
-  const bool is_lone =
-      is_last && first == call.number && !call.lost() && backend.knows_lone_writes();
+  const bool is_lone = is_last && first == call.number && !call.lost() && backend.has_features();
   if (tag_.empty()) {
     tag_ = encode_command({"TAG", nodes_.tag_name, session_name()});
     tag_[1] = '5';  // the last two words are each write's own

@@ -54,7 +54,7 @@ void Fanouts::ask_all(Fanout& fanout, bool fails_fast) {
   fanout.generation = nodes_.topology.generation();
   if (fanout.plan.every_slot && nodes_.are_holdfast() && !mutant(Mutant::kFlushWhatIsServed)) {
     if (fanout.read == nullptr && fanout.plan.trait == Trait::kChecked &&
-        nodes_.topology.spans_shards() && nodes_.topology.map().allows(StoreFormat::kOf04)) {
+        nodes_.topology.spans_shards && nodes_.topology.map().allows(StoreFormat::kOf04)) {
       fanout.read = std::make_unique<CheckedRead>(random_.next(), nodes_.stamps);
     }
     if (fanout.read != nullptr) fanout.read->begin_round();
@@ -71,8 +71,8 @@ void Fanouts::ask_all(Fanout& fanout, bool fails_fast) {
 // Each node is asked for those that it has, as far as is known. It says which it has not (G7).
 // So does a node that is asked for all slots, if it cannot answer for the other nodes.
 void Fanouts::ask_within(Fanout& fanout, const std::vector<SlotRange>& slots) {
-  const bool asks_one = fanout.plan.trait == Trait::kAsksOne && fanout.parts.empty() &&
-                        nodes_.topology.spans_shards();
+  const bool asks_one =
+      fanout.plan.trait == Trait::kAsksOne && fanout.parts.empty() && nodes_.topology.spans_shards;
   std::map<uint16_t, std::vector<SlotRange>> of_nodes;  // 0: nobody has them
   std::vector<SlotRange>* part = nullptr;
   const GatewayNode* before = nullptr;

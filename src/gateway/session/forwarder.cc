@@ -34,7 +34,7 @@ bool Forwarder::forward(const ClientRequest& request) {
   const Topology& topology = nodes_.topology;
   const CommandPlan& plan = *request.plan;
   const int db = client_.settings.db;
-  if (request.command->has(kReachesOut) && topology.spans_shards() &&
+  if (request.command->has(kReachesOut) && topology.spans_shards &&
       uses_unnamed_keys(*request.command, request.args, db)) {
     return to_home(topology.slot_for(db, request.args[1]), request);
   }
@@ -90,7 +90,7 @@ bool Forwarder::by_keys(const ClientRequest& request) {
   const SlotId home = first < 0 ? topology.any_slot() : static_cast<SlotId>(first);
   if (!several) return to_slot(home, first >= 0, request);
   const bool spans =
-      topology.spans_shards() && request.plan->trait != Trait::kOneSlot && !request.blocks;
+      topology.spans_shards && request.plan->trait != Trait::kOneSlot && !request.blocks;
   return spans ? to_home(home, request) : refuse(request, errors::kCrossSlot);
 }
 
@@ -200,7 +200,7 @@ void Forwarder::send_to_written(const ClientRequest& request) {
 }
 
 bool Forwarder::splits() const {
-  return !nodes_.topology.spans_shards() || nodes_.options().gateway_split;
+  return !nodes_.topology.spans_shards || nodes_.options().gateway_split;
 }
 
 bool Forwarder::split(const ClientRequest& request) {

@@ -43,7 +43,7 @@ void QueuedTransaction::watch(CommandArgs keys) {
     words.push_back(key);
   }
   const bool several = by_slot.size() > 1 || by_slot.begin()->first != first;
-  if (several && !topology.spans_shards()) return replies_.error(kSeveralSlots);
+  if (several && !topology.spans_shards) return replies_.error(kSeveralSlots);
   if (several && watch.is_on() && watch.database != db) return replies_.error(kWatchedElsewhere);
   watch.slot = first;
   watch.database = db;
@@ -55,7 +55,7 @@ void QueuedTransaction::watch(CommandArgs keys) {
     part.watching = Watching::kBegins;
     part.use = LinkUse::kCommands;  // even if it is sent again after the watch has ended
     // The number tells the node who watches, for a home that asks it later.
-    if (topology.spans_shards()) delivery_.number_watch(part);
+    if (topology.spans_shards) delivery_.number_watch(part);
   }
   for (NodeCall* part : fanout.parts) {
     std::string bytes;
@@ -111,8 +111,8 @@ void QueuedTransaction::add(ClientRequest& request) {
   if (plan.route == CommandRoute::kChannel)
     slots.first = topology.slot_for(0, request.args[plan.key]);
   if (slots.several || (slots.first >= 0 && queue_.slot >= 0 && slots.first != queue_.slot) ||
-      (topology.spans_shards() && uses_unnamed_keys(command, request.args, database()))) {
-    if (!topology.spans_shards()) return refuse(kSeveralSlots);
+      (topology.spans_shards && uses_unnamed_keys(command, request.args, database()))) {
+    if (!topology.spans_shards) return refuse(kSeveralSlots);
     queue_.spans = true;
   }
   if (keyed && queue_.changes_tracking) {
@@ -166,7 +166,7 @@ bool QueuedTransaction::may_execute() {
 std::string_view QueuedTransaction::refusal() const {
   const Watch& watch = links_.watch;
   if (client_.multi_refused) return errors::kExecAbort;
-  if (spans() && !nodes_.topology.spans_shards()) return kSeveralSlots;
+  if (spans() && !nodes_.topology.spans_shards) return kSeveralSlots;
   if (spans() && watch.is_on() && watch.database != client_.settings.db) return kWatchedElsewhere;
   return {};
 }

@@ -28,11 +28,7 @@ uint64_t max_held_bytes(const Options& options) {
   return limit.hard_bytes == 0 ? UINT64_MAX : std::max(limit.hard_bytes, kLeast);
 }
 
-bool relays(const Nodes& nodes) {
-  const Topology& topology = nodes.topology;
-  return !topology.unsharded &&
-         !(nodes.are_holdfast() && topology.map().allows(StoreFormat::kOf02));
-}
+bool relays(const Topology& topology) { return !topology.unsharded && !topology.spans_shards; }
 
 }  // namespace
 
@@ -42,7 +38,7 @@ Subscriber::Subscriber(FrontClient& client, Nodes& nodes, ReplyQueue& replies,
       nodes_(nodes),
       replies_(replies),
       own_links_(links),
-      relay_(relays(nodes) ? nodes.topology.hub() : nullptr) {
+      relay_(relays(nodes.topology) ? nodes.topology.hub() : nullptr) {
   HF_ASSERT(nodes.topology.hub() != nullptr);
 }
 

@@ -14,9 +14,8 @@
 // G9 does not cover a client that has only the channels of a Sentinel. It must stay connected when
 // a node fails, because that is when the gateway has something to announce.
 //
-// Redis and older versions do not tell when they serve, so the map is believed instead. In a
-// cluster of such nodes, every message of PUBLISH is taken from one node, to which the others
-// *relay* it.
+// Redis does not tell when it serves, so the map is believed instead. In a Redis cluster, every
+// message of PUBLISH is taken from one node, to which the others *relay* it.
 //
 // Threads: the reactor's only.
 #pragma once

@@ -26,10 +26,8 @@ constexpr std::string_view kAbsent =
     "armget armset arnext arop arring arscan arseek arset clusterscan cluster|cancelslotmigrations "
     "cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration "
     "cluster|syncslots trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember "
-    "vrange vrem vsetattr vsim ";
-// Releases before 0.2.0 know neither these names nor the families below.
-constexpr std::string_view kAbsentOfModules =
-    " @cms @cuckoo @tdigest @timeseries @topk bf.debug bf.load bf.loadchunk bf.scandump "
+    "vrange vrem vsetattr vsim "
+    "@cms @cuckoo @tdigest @timeseries @topk bf.debug bf.load bf.loadchunk bf.scandump "
     "ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._dropifx ft.add ft.aliaslist ft.config "
     "ft.del ft.dictadd ft.dictdel ft.dictdump ft.drop ft.explain ft.explaincli ft.get ft.hybrid "
     "ft.mget ft.profile ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.synadd ft.syndump "
@@ -39,14 +37,6 @@ constexpr std::string_view kAbsentOfModules =
 constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.",  "search.",
                                                 "tdigest.", "timeseries.", "topk.", "ts."};
 
-// The commands that 0.2.0 has added, besides those of modules.
-constexpr std::string_view kCommandsOf02 =
-    " before gateway|features gateway|fence gateway|for gateway|gathered gateway|listen "
-    "gateway|ready gateway|resume sentinel shard|upgrade ";
-constexpr std::string_view kCommandsOf03 =
-    " gateway|accept gateway|meet gateway|reach gateway|reads sentinel|get-primary-addr-by-name "
-    "sentinel|primaries sentinel|primary sentinel|reset shard|found notice share|logins "
-    "volume|changes volume|map volume|restore wal|changes wal|restore ";
 constexpr std::string_view kCommandsOf04 = " gateway|health ";
 
 bool is_listed(std::string_view list, const std::string& name) {
@@ -62,8 +52,7 @@ bool is_absent(std::string_view rule) {
   if (acl_has_spaces(rule)) return false;
   const std::string name = lower_case(rule);
   const auto is_of = [&name](std::string_view family) { return name.starts_with(family); };
-  return is_covered(kAbsent, name) || is_covered(kAbsentOfModules, name) ||
-         std::ranges::any_of(kAbsentFamilies, is_of);
+  return is_covered(kAbsent, name) || std::ranges::any_of(kAbsentFamilies, is_of);
 }
 
 // Which arguments of a command are channels that need permission. (Nobody needs one to leave.)
@@ -424,7 +413,7 @@ std::string AclSelector::describe_databases() const {
   return databases_->empty() ? "resetdbs" : fmt::format("db={}", fmt::join(*databases_, ","));
 }
 
-// "alldbs" is left out, because Redis and older releases do not know it.
+// "alldbs" is left out, because Redis does not know it.
 std::string AclSelector::describe() const {
   std::string text = describe_keys();
   if (!text.empty()) text.push_back(' ');
@@ -447,14 +436,9 @@ std::string AclSelector::ambiguous_rule(bool enclosed) const {
 }
 
 std::string AclSelector::rule_newer_than(StoreFormat format) const {
-  if (databases_ && format < StoreFormat::kOf03) return describe_databases();
-  const auto found = std::ranges::find_if(rules_, [format](const std::string& rule) {
-    const std::string name = rule.substr(1);
-    if (is_covered(kCommandsOf04, name)) return format < StoreFormat::kOf04;
-    if (is_covered(kCommandsOf03, name)) return format < StoreFormat::kOf03;
-    if (format >= StoreFormat::kOf02) return false;
-    return is_covered(kCommandsOf02, name) || (is_absent(name) && !is_listed(kAbsent, name));
-  });
+  if (format >= StoreFormat::kOf04) return {};
+  const auto found = std::ranges::find_if(
+      rules_, [](const std::string& rule) { return is_covered(kCommandsOf04, rule.substr(1)); });
   return found == rules_.end() ? std::string() : *found;
 }
 

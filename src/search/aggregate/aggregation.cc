@@ -13,7 +13,6 @@ namespace {
 constexpr size_t kMaxSteps = 32;  // and properties in a step
 constexpr size_t kMaxExpressionBytes = 4 << 10;
 constexpr uint64_t kMaxSample = 1000;
-constexpr uint64_t kMatchesOfOlderGateway = 100'000;
 constexpr char kTooLong[] = "ERR an aggregation may have 32 steps, with 32 properties each";
 constexpr char kLongExpression[] = "ERR an expression may have at most 4 KiB";
 
@@ -43,7 +42,6 @@ class AggregationParser {
     Request& request = plan_.request;
     request.query = in_.next();
     request.whole_content = false;
-    request.count = request.most_matches = kMatchesOfOlderGateway;
     plan_.stages.emplace_back();
     for (size_t steps = 0; !in_.at_end();) {
       if (!read_step()) {

@@ -65,7 +65,7 @@ struct Aggregation {
   // Makes this a node's plan for what a gateway needs.
   void narrow(RowsWish wish);
 
-  // A search for all fields that are named. An older gateway expects just its results.
+  // A search for all fields that are named.
   Request request;
   std::vector<Input> inputs;
   std::vector<Stage> stages;  // The last one does not group.

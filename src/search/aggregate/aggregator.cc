@@ -8,6 +8,43 @@
 #include "search/aggregate/merger.h"
 
 namespace holdfast::search {
+namespace {
+
+// The place of the field that has this name, or else this identifier.
+std::optional<size_t> place_of_field(const Definition& index, std::string_view identifier) {
+  if (const std::optional<size_t> place = index.find(identifier)) return place;
+  const auto found = std::ranges::find(index.fields, identifier, &Field::identifier);
+  if (found == index.fields.end()) return std::nullopt;
+  return found - index.fields.begin();
+}
+
+// The value of a key, which was `kind` there. `field` is null if the index does not have it.
+// An ID that is too long for a double stays a text, unless the index has it as a number.
+Datum typed(std::string text, json::Kind kind, const Field* field) {
+  Datum value = std::move(text);
+  const std::optional<double> number = number_of(value);
+  if (!number) return value;
+  const bool is_number = field != nullptr
+                             ? field->type == Field::kNumeric
+                             : kind == json::Kind::kNumber && std::abs(*number) < kInexactInteger;
+  return is_number || kind == json::Kind::kBoolean ? as_datum(*number) : value;
+}
+
+// Throws std::length_error if the key is asked for so often that this would be huge.
+void add_key_and_score(const Request& request, std::string_view key, double score, Charge& room,
+                       Content* content) {
+  Content first;
+  RowBudget budget(room, key.size());
+  if (request.with_scores) first.emplace_back(Aggregation::kScoreProperty, text_of(score));
+  for (const Returned& field : request.returned) {
+    if (field.identifier != Aggregation::kKeyProperty) continue;
+    budget.spend(key.size());
+    first.emplace_back(field.name, key);
+  }
+  content->insert(content->begin(), first.begin(), first.end());
+}
+
+}  // namespace
 
 Aggregator::Aggregator(Aggregation plan, Scan scan, uint64_t seed, std::unique_ptr<Charge> room)
     : plan_(std::move(plan)), scan_(std::move(scan)), seed_(seed), room_(std::move(room)) {
@@ -34,8 +71,6 @@ Result<std::unique_ptr<Aggregator>> Aggregator::begin(Aggregation plan, std::vec
 
 Status Aggregator::resolve_inputs() {
   const Definition& index = scan_.definition();
-  const std::optional<std::string>& wish = plan_.request.wish;
-  const bool orders_untyped = !wish || RowsWish::decode(*wish).value_or(RowsWish()).orders_untyped;
   std::set<std::string_view> identifiers;
   for (const Aggregation::Input& planned : plan_.inputs) {
     const std::string& identifier = planned.field.identifier;
@@ -53,7 +88,7 @@ Status Aggregator::resolve_inputs() {
     }
     input.is_repeated = !identifiers.insert(identifier).second;
     if (Status status = scan_.resolve(&input.field); !status.ok()) return status;
-    untyped_.push_back(orders_untyped && input.from == Input::kValue && !input.place);
+    untyped_.push_back(input.from == Input::kValue && !input.place);
     inputs_.push_back(std::move(input));
   }
   return {};

@@ -75,7 +75,7 @@ size_t bytes_of(const Values& values) {
 }
 
 // The first number is the place of the type in the variant, or for a list 3 plus its length.
-// `nan` goes as a number, which release 0.2.0 reads as a missing value.
+// `nan` goes as a number.
 void put_datum(std::string& out, const Datum& datum) {
   if (is_nan(datum)) return put_datum(out, double{NAN});
   const Texts* list = std::get_if<Texts>(&datum);

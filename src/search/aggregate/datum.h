@@ -13,8 +13,7 @@ namespace holdfast::search {
 
 using Texts = std::vector<std::string>;
 // No value. The result of arithmetic that is no number, such as 0/0, is shown as `nan` and has a
-// group of its own. Otherwise it counts as a missing value, so sorting stays a total order, and the
-// same one as at a node of 0.2.0.
+// group of its own. Otherwise it counts as a missing value, so sorting stays a total order.
 struct Nothing {
   bool is_nan = false;
 

@@ -25,23 +25,6 @@ std::vector<Shard*> shards_with_keys(CommandContext& c, std::vector<Shard*> shar
   return shards;
 }
 
-// Older versions cannot read a log with feeds. Nothing: all others that may get it know them.
-std::string who_is_too_old(CommandContext& c) {
-  std::vector<NodeId> others;
-  if (c.server.hooks().cluster_map) {
-    for (const NodeRecord& node : c.server.hooks().cluster_map()->nodes) others.push_back(node.id);
-    std::erase(others, c.server.hooks().cluster_self().node);
-  } else {
-    for (const PeerStatus& peer : c.shard().replica()->core().peer_status()) {
-      others.push_back(peer.member.node);
-    }
-  }
-  for (const NodeId node : others) {
-    if (!c.server.hooks().group_peer(node).knows_feeds) return std::to_string(node);
-  }
-  return {};
-}
-
 // A shard that gets its first slots takes the feeds with them, as they are. False: there is an
 // error.
 bool may_change_feeds(CommandContext& c) {
@@ -101,9 +84,6 @@ void feed_create(CommandContext& c) {
     }
   }
   if (!may_change_feeds(c)) return;
-  if (const std::string node = who_is_too_old(c); !node.empty()) {
-    return c.fail("ERR node " + node + " has an older version, or cannot be reached: upgrade it");
-  }
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   std::vector<Shard*> lack;  // the feed

@@ -42,7 +42,7 @@ bool lacks_login(CommandContext& c) {
 
 void gateway_features(CommandContext& c) {
   if (lacks_login(c)) return;
-  GatewayLink::of(session_of(c), c.server).has_features = true;
+  GatewayLink::of(session_of(c), c.server);
   c.reply.integer(1);
 }
 

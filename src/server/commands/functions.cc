@@ -58,17 +58,6 @@ struct Compiled {
   bool is_stored(std::string_view name) const {
     return shard->keyspace().catalog().libraries().contains(name);
   }
-  // An older release would keep a library whose first line it cannot read, but never run it.
-  bool compile(std::string_view code, Library* library, std::string* error) const {
-    if (!functions->compile(code, library, error)) return false;
-    if (has_plain_header(*library) || shard->engine().info().allows(StoreFormat::kOf03)) {
-      return true;
-    }
-    *error =
-        "ERR quotes or extra blanks in a library's first line need `holdfast upgrade finish` first";
-    functions->drop(*library);
-    return false;
-  }
   void drop() {
     for (Library& library : libraries) functions->drop(library);
     libraries.clear();
@@ -98,7 +87,7 @@ bool compile_new(std::string_view code, bool replace, Compiled* compiled, std::s
     return false;
   }
   Library library;
-  if (!compiled->compile(code, &library, error)) return false;
+  if (!compiled->functions->compile(code, &library, error)) return false;
   const Function* clash = functions.clash(library);
   if (clash != nullptr) *error = "ERR Function " + clash->name + " already exists";
   compiled->libraries.push_back(std::move(library));
@@ -256,7 +245,7 @@ bool compile_all(const std::vector<std::string>& codes, Policy policy, Compiled*
   if (policy != Policy::kFlush) functions.compile_missing();
   for (const std::string& code : codes) {
     Library library;
-    if (!compiled->compile(code, &library, error)) return false;
+    if (!compiled->functions->compile(code, &library, error)) return false;
     const Function* clash = policy == Policy::kFlush ? nullptr : functions.clash(library);
     if (policy == Policy::kAppend && compiled->is_stored(library.name)) {
       *error = "ERR Library " + library.name + " already exists";

@@ -52,9 +52,6 @@ void notice_set(CommandContext& c) {
   if (notice.encode().size() > Notice::kMaxBytes) {
     return c.fail("ERR a notice takes at most 4 KiB: leave out its arguments");
   }
-  if (!c.shard().engine().info().allows(StoreFormat::kOf03)) {
-    return c.fail("ERR notices need a finished upgrade: run `holdfast upgrade finish`");
-  }
   const bool changed = change_shared(c, [&notice](SharedState& state) {
     std::string& kept = state.settings[remark_of_notice(notice.name())];
     // A backup that has just been started again does not know its moment yet.

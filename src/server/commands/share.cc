@@ -30,11 +30,6 @@ std::optional<SharedState> state_to_change(CommandContext& c) {
   c.observe(catalog.shared_at());
   SharedState state = SharedState::decode(catalog.shared()).value_or(SharedState());
   if (keeper->state().revision > state.revision) state = keeper->state();
-  if (state.revision == 0 && keeper->peer_without(kFeatureShared) != 0) {
-    c.fail("ERR node " + std::to_string(keeper->peer_without(kFeatureShared)) +
-           " has an older version: upgrade it, or send this command to each node");
-    return std::nullopt;
-  }
   return state;
 }
 
@@ -51,14 +46,12 @@ std::string_view shared_rules(const SharedState& state, std::string_view name) {
   return shared == state.users.end() ? std::string_view() : shared->second;
 }
 
-// A user that was in this node's files or memory before it was shared is not new. An older release
-// would show births among the settings, so they begin when the upgrade is finished.
+// A user that was in this node's files or memory before it was shared is not new.
 void note_births(CommandContext& c, const SharedState& before, SharedState* state) {
   std::erase_if(state->settings, [state](const auto& each) {
     return each.first.starts_with(SharedState::kBirthOf) &&
            shared_rules(*state, each.first.substr(SharedState::kBirthOf.size())).empty();
   });
-  if (!c.shard().engine().info().allows(StoreFormat::kOf02)) return;
   for (const auto& [name, rules] : state->users) {
     const bool existed =
         !shared_rules(before, name).empty() || unshared_user(c, before, name) != nullptr;
@@ -163,9 +156,6 @@ void share_revoke(CommandContext& c) {
   if (!may_run(c, {"ACL", "SETUSER", name})) return;
   const std::optional<SharedState> before = state_to_change(c);
   if (!before) return;
-  if (!c.shard().engine().info().allows(StoreFormat::kOf03)) {
-    return c.fail("ERR an older release would not refuse it: run `holdfast upgrade finish` first");
-  }
   SharedState state = *before;
   Acl trial(c.server.commands());
   copy_user(c, state, name, &trial);

@@ -114,7 +114,6 @@ const Command* BranchRunner::command_of(const ShardCall& call) const {
 }
 
 // A settlement cannot be refused, so everything that could hold a write up is checked here.
-// An older home does not say that its script has begun to write, but the branch may have seen it.
 std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_written) const {
   const Command* command = command_of(call);
   if (command == nullptr && has_command(call)) {

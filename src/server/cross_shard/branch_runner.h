@@ -23,7 +23,6 @@
 namespace holdfast {
 
 // As the effects of a call of MEMORY USAGE, this asks for the size with what is on the device only.
-// An older version ignores it.
 inline constexpr std::string_view kWholeSize = "whole";
 
 // A home has about four copies of the replies of a request, so these get a quarter of the memory

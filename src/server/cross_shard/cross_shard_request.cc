@@ -32,9 +32,9 @@ std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction*
 }
 
 // Why the command cannot be a part of a transaction over several shards; empty if it can.
-std::string refusal_over_shards(const CommandContext& c, const ServerHooks& node,
-                                const Command& command, std::span<const std::string_view> args) {
-  if (!can_run_over_shards(command, node)) {
+std::string refusal_over_shards(const CommandContext& c, const Command& command,
+                                std::span<const std::string_view> args) {
+  if (!can_run_over_shards(command)) {
     return "ERR '" + command.full_name +
            "' is not possible in a transaction or script over several shards: send it separately";
   }
@@ -64,12 +64,12 @@ std::string error_text(const std::string& reply) { return reply.substr(1, reply.
 
 }  // namespace
 
-// Older versions do not know the call that reads all keys of a shard. A command that names an index
-// checks the rights of its client itself, and the client of a branch has all rights.
-bool can_run_over_shards(const Command& command, const ServerHooks& node) {
+// A command that names an index checks the rights of its client itself, and the client of a branch
+// has all rights.
+bool can_run_over_shards(const Command& command) {
   if ((command.spec.categories & kCatSearch) != 0) return command.full_name == "ft._list";
   if (!command.on_all_keys()) return can_be_undone(command) && command.full_name != "migrate";
-  return command.has(kReadonly) && node.cluster_map()->allows(StoreFormat::kOf02);
+  return command.has(kReadonly);
 }
 
 bool may_reach_out(const Scripts& scripts, const CommandContext& c, const Transaction* queue) {
@@ -258,23 +258,18 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   if (name == "unwatch" || name == "atomic" || name == "gateway|gathered") return "+OK\r\n";
   if (command.has(kNoMandatoryKeys)) return run_script(command, args);
   if (name == "select" || name == "ssubscribe") return run_at_home(c, command, args, protocol);
-  if (const std::string reason = refusal_over_shards(c, host_.node, command, args);
-      !reason.empty()) {
+  if (const std::string reason = refusal_over_shards(c, command, args); !reason.empty()) {
     return "-" + reason + "\r\n";
   }
-  // A deferred call is brief, which older versions do not understand.
   const bool in_script = &c != &context_;
-  const bool may_defer = in_script && host_.node.cluster_map()->allows(StoreFormat::kOf02);
-  const bool is_of_03 = host_.node.cluster_map()->allows(StoreFormat::kOf03);
   ShardCalls calls(attempt(), c.client.clients().commands(),
                    {.db = static_cast<DbId>(c.client.settings.db),
                     .resp3 = protocol == 3,
                     .in_script = in_script,
                     .brief = is_gathered() || group_->is_shared(),
-                    .despite_memory = is_of_03 && (flags & kDenyOom) == 0,
-                    .despite_device = is_of_03 && (flags & kFillsDevice) == 0,
-                    .passes_events = is_of_03},
-                   may_defer);
+                    .despite_memory = (flags & kDenyOom) == 0,
+                    .despite_device = (flags & kFillsDevice) == 0,
+                    .passes_events = true});
   const bool defers =
       drops_reply && (command.has(kWrite) || command.has(kMayReplicate)) && calls.may_defer();
   Reply reply = command.on_all_keys()

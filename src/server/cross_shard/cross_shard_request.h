@@ -27,7 +27,7 @@ inline constexpr std::string_view kTooManyScripts =
     "TRYAGAIN Too many scripts over several shards are under way at this node";
 
 // Whether a transaction or script over several shards may have this command.
-bool can_run_over_shards(const Command& command, const ServerHooks& node);
+bool can_run_over_shards(const Command& command);
 
 // Whether a script of the request may turn out to need another slot than that of its keys. `queue`:
 // of EXEC, else null.

@@ -31,10 +31,10 @@ class ShardCalls {
   using Reply = std::optional<std::string>;
 
   // Both outlive this. `how`: the database, protocol and origin of the command.
-  ShardCalls(Attempt& attempt, const CommandTable& commands, ShardCall how, bool may_defer = false)
-      : attempt_(attempt), commands_(commands), how_(std::move(how)), may_defer_(may_defer) {}
+  ShardCalls(Attempt& attempt, const CommandTable& commands, ShardCall how)
+      : attempt_(attempt), commands_(commands), how_(std::move(how)) {}
 
-  bool may_defer() const { return may_defer_ && attempt_.may_defer(); }
+  bool may_defer() const { return how_.in_script && attempt_.may_defer(); }
   // `defers`: nobody needs the reply, so it may be a stand-in. may_defer() must allow that.
   Reply run(const Command& command, Words args, bool defers = false);
   // For KEYS, SCAN, DBSIZE and RANDOMKEY. A node's own client sees only the shards that `only_here`
@@ -82,7 +82,6 @@ class ShardCalls {
   Attempt& attempt_;
   const CommandTable& commands_;
   const ShardCall how_;
-  const bool may_defer_;
   bool stuck_ = false;
 };
 

@@ -92,14 +92,6 @@ void GatewayHub::look() {
   if (std::erase_if(joined_, is_gone) > 0) tell_members();
 }
 
-void GatewayHub::note_upgrading() {
-  upgrading_until_ns_ = front_.clients().clock().mono_ns() + 60 * kNsPerSecond;
-}
-
-bool GatewayHub::was_upgrading_lately() const {
-  return front_.clients().clock().mono_ns() < upgrading_until_ns_;
-}
-
 void GatewayHub::tell_shared(uint64_t number, SharedState state, bool late) {
   if (!joined_.at(number).trusted) state.key.clear();
   std::vector<std::string> words{"shared", state.encode()};

@@ -49,10 +49,6 @@ class GatewayHub {
   void look();
   // The gateway's number; 0 if the client has not joined.
   uint64_t number_of(const ClientConn& client) const;
-  // Replies that were stored before the upgrade was finished belong to no user. Any user gets them
-  // for one more minute, because gateways may still be repeating those writes.
-  void note_upgrading();
-  bool was_upgrading_lately() const;
 
  private:
   struct Joined {
@@ -69,7 +65,6 @@ class GatewayHub {
   std::map<uint64_t, Joined> joined_;                      // by the gateway's number
   std::map<std::string, std::weak_ptr<Reports>> awaited_;  // by their tag
   uint64_t last_tag_ = 0;
-  int64_t upgrading_until_ns_ = INT64_MIN;
 };
 
 }  // namespace holdfast

@@ -21,8 +21,6 @@ namespace {
 constexpr std::string_view kForgotten =
     "UNKNOWN this write was carried out before, or may have been; what it answered is not known";
 
-bool stores_users(Shard& shard) { return shard.engine().info().allows(StoreFormat::kOf02); }
-
 // A gateway's own login has this administrative right, which it needs to act for other users.
 bool acts_for_others(const FrontClient& client) {
   static constexpr std::string_view kWords[] = {"ACL", "DRYRUN", "default", "PING"};
@@ -63,9 +61,8 @@ Outcomes::Outcome stored_outcome(const CommandContext& c, Shard& shard, const Wr
   if (outcome.found == Outcomes::Found::kNothing) {
     return asks_for_outcome(c) ? outcome_of_exec(c, outcomes, number) : outcome;
   }
-  const bool may_see = outcome.user == number.user || !stores_users(shard) ||
-                       c.server.hub().was_upgrading_lately() || c.command.has(kOnShared) ||
-                       acts_for_others(c.client);
+  const bool may_see =
+      outcome.user == number.user || c.command.has(kOnShared) || acts_for_others(c.client);
   if (!may_see) outcome.found = Outcomes::Found::kForgotten;
   return outcome;
 }
@@ -73,10 +70,7 @@ Outcomes::Outcome stored_outcome(const CommandContext& c, Shard& shard, const Wr
 // Shortens the reply at the end of `value`, if it has large values that the command has read.
 void quote_values(const CommandContext& c, const Route& route, const WriteTag& tag,
                   size_t reply_bytes, std::string& value) {
-  if (!c.origin.quotable.is_on() || tag.user == WriteTag::kNoUser ||
-      !route.shard->engine().info().allows(StoreFormat::kOf03)) {
-    return;
-  }
+  if (!c.origin.quotable.is_on() || tag.user == WriteTag::kNoUser) return;
   // A retry follows its slot, so the values must move with that.
   std::optional<SlotId> slot;
   if (c.server.shards().in_cluster()) slot = static_cast<SlotId>(route.slot);
@@ -89,11 +83,10 @@ void quote_values(const CommandContext& c, const Route& route, const WriteTag& t
 
 // That the write was carried out, and what it answered: the output from `reply_start` on.
 // `value` is an empty string to work in. `ran` is null if no command has made the reply.
-void remember(const Route& route, const CommandContext* ran, WriteTag tag, const Output& output,
-              uint64_t reply_start, std::string& value) {
+void remember(const Route& route, const CommandContext* ran, const WriteTag& tag,
+              const Output& output, uint64_t reply_start, std::string& value) {
   Shard& shard = *route.shard;
   HF_ASSERT(tag.user != WriteTag::kNoLogin && tag.gateway != WriteTag::kFollower);
-  if (!stores_users(shard)) tag.user = WriteTag::kNoUser;
   // A change is never logged without its number, whatever has happened since it was admitted.
   const bool changed = shard.has_emitted() && !mutant(Mutant::kScriptUnnumbered);
   if (shard.failed() || !(changed || shard.accepts_writes())) return;
@@ -136,11 +129,8 @@ void GatewayLink::mark_as_run(uint64_t reply_start, bool is_stored) {
   session_.output.append(said.insert(1, kRan));
 }
 
-// Nodes compare these names, so the user is left out while some of them may be older.
-std::string GatewayLink::watcher_name(const WriteTag& number) const {
-  std::string name = hex16(number.gateway) + ":" + std::to_string(number.session);
-  if (server_.shards().any(stores_users)) name += ":" + hex16(number.user);
-  return name;
+std::string GatewayLink::watcher_name(const WriteTag& number) {
+  return hex16(number.gateway) + ":" + std::to_string(number.session) + ":" + hex16(number.user);
 }
 
 bool GatewayLink::is_first_run(CommandContext& context, const Route& route,

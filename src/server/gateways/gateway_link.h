@@ -38,7 +38,7 @@ class GatewayLink {
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                         uint64_t reply_start);
   void remember_timeout(uint64_t reply_start);
-  std::string watcher_name(const WriteTag& number) const;
+  static std::string watcher_name(const WriteTag& number);
   // The reply is that of a command that has run, so the gateway must pass it on (G5).
   void mark_as_run(uint64_t reply_start, bool is_stored = false);
 
@@ -58,7 +58,6 @@ class GatewayLink {
 
   RefusedWrites refused;
   bool reads_replicas = false;  // GATEWAY READS
-  bool has_features = false;    // The gateway has asked for them, and so is of 0.2.0 or later.
 
  private:
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);

@@ -100,7 +100,7 @@ void SharedKeeper::take_key(const std::string& key) {
 void SharedKeeper::tell_key(NodeId node) {
   PeerNet& net = *hooks_.net();
   const PeerLink* link = net.link(node);
-  if (drawn_keys_.empty() || link == nullptr || !link->up() || !link->has(kFeatureShared)) return;
+  if (drawn_keys_.empty() || link == nullptr || !link->up()) return;
   const Bytes key = std::make_shared<const std::string>(drawn_keys_.front());
   net.send({0, 0, net.self(), {node, 0}, SharedIs{0, key}});
   tell(node, false);
@@ -134,20 +134,8 @@ void SharedKeeper::connected(NodeId node) {
   revisions_.erase(node);
   held_.erase(node);
   held_keys_.erase(node);
-  const PeerLink* link = hooks_.net()->link(node);
-  lacking_.erase(node);
-  for (const uint32_t feature : {kFeatureShared, kFeatureDocuments}) {
-    if (link != nullptr && !link->has(feature)) lacking_[node] |= feature;
-  }
   tell(node, true);
   tell_key(node);
-}
-
-NodeId SharedKeeper::peer_without(uint32_t feature) const {
-  for (const auto& [node, features] : lacking_) {
-    if ((features & feature) != 0) return node;
-  }
-  return 0;
 }
 
 void SharedKeeper::receive(NodeId from, const SharedIs& message) {
@@ -189,7 +177,7 @@ void SharedKeeper::take_held() {
 void SharedKeeper::tell(NodeId node, bool with_state) {
   PeerNet& net = *hooks_.net();
   const PeerLink* link = net.link(node);
-  if (link == nullptr || !link->up() || !link->has(kFeatureShared)) return;
+  if (link == nullptr || !link->up()) return;
   net.send(
       {0, 0, net.self(), {node, 0}, SharedIs{state_.revision, with_state ? encoded_ : Bytes()}});
 }
@@ -202,7 +190,7 @@ std::vector<NodeId> SharedKeeper::behind() const {
     const PeerLink& link = *net->link(node);
     const auto known = revisions_.find(node);
     const bool has_it = known != revisions_.end() && known->second >= state_.revision;
-    if (link.up() && link.has(kFeatureShared) && !has_it) nodes.push_back(node);
+    if (link.up() && !has_it) nodes.push_back(node);
   }
   return nodes;
 }
@@ -215,8 +203,6 @@ void SharedKeeper::every_second() {
     for (const NodeId node : net->nodes()) tell_key(node);
   }
   if (!saved_.ok()) save();
-  std::erase_if(lacking_,
-                [this](const auto& peer) { return hooks_.net()->link(peer.first) == nullptr; });
 }
 
 std::vector<Problem> SharedKeeper::problems() const {
@@ -224,10 +210,6 @@ std::vector<Problem> SharedKeeper::problems() const {
   std::vector<Problem> found;
   if (!saved_.ok()) {
     found.push_back({"shared", "shared users and settings cannot be saved: " + saved_.message()});
-  }
-  if (state_.revision != 0 && peer_without(kFeatureShared) != 0) {
-    found.push_back({"shared", "node " + std::to_string(peer_without(kFeatureShared)) +
-                                   " ignores the shared users and settings: upgrade it"});
   }
   if (reactor_.clock().mono_ns() - changed_ns_ < kPatienceNs) return found;
   for (const NodeId node : behind()) {

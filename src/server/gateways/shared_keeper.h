@@ -65,10 +65,8 @@ class SharedKeeper {
   // Takes what was held back from peers that have turned out to belong.
   void take_held();
 
-  // All connected peers have this revision, except those that cannot know of it.
+  // All connected peers have this revision.
   bool is_spread() const { return behind().empty(); }
-  // A peer whose version lacked that feature of wire.h when it was last connected; 0 if none did.
-  NodeId peer_without(uint32_t feature) const;
   std::vector<Problem> problems() const;
 
  private:
@@ -92,7 +90,6 @@ class SharedKeeper {
   std::map<NodeId, std::string> held_keys_;  // like held_
   std::map<NodeId, uint64_t> revisions_;     // of peers, over their present connections
   std::map<NodeId, SharedIs> held_;          // from peers that may be of another deployment
-  std::map<NodeId, uint32_t> lacking_;       // the features that older peers lack
   Lifetime lifetime_;
 };
 

@@ -114,7 +114,6 @@ void problem_figures(const std::vector<Problem>& problems, MetricSheet& t) {
   for (size_t i = 0; i < problems.size(); ++i) {
     const std::string field = "problem" + std::to_string(i);
     t.line(field, problems[i].text);
-    // Older gateways take every field that begins with "problem" for one.
     if (!problems[i].name.empty()) t.line("name_of_" + field, problems[i].name);
   }
 }

@@ -29,7 +29,7 @@ struct InfoProcess {
 };
 void server_section(const InfoProcess& process, MetricSheet& t);
 void problem_figures(const std::vector<Problem>& problems, MetricSheet& t);
-// Reads those figures in the INFO text of another process. Older releases tell no names.
+// Reads those figures in the INFO text of another process.
 std::vector<Problem> info_problems(std::string_view info);
 
 struct InfoClients {

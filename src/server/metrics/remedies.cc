@@ -58,8 +58,7 @@ constexpr Remedy kRemedies[] = {
      "Keep the other members running until this one has loaded its copy again."},
     {"memory", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
-     "redis-cli --bigkeys finds. For a list, stream, hash or set that the store keeps "
-     "whole, finish the upgrade."},
+     "redis-cli --bigkeys finds."},
     {"memory", "machine or container is used up",
      "Add memory and restart the node, or delete keys. For a cache, set memory.limit and "
      "memory.policy."},

@@ -10,8 +10,8 @@
 namespace holdfast {
 
 // One or two sentences, and general advice for a problem that is unknown. The name decides, and the
-// text only chooses among the causes of one name. Older releases tell no names, so a problem
-// without a name is recognized by its text.
+// text only chooses among the causes of one name. A problem without a name is recognized by its
+// text.
 std::string_view remedy_for(const Problem& problem);
 // Its name without digits and without its shard, such as "member node ". Empty if it is unknown.
 std::string problem_kind(const Problem& problem);

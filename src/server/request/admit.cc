@@ -218,9 +218,8 @@ std::string Session::not_served(const Command& command, std::span<const std::str
   // The subscribers of gateways listen at a group's primary, so messages go where writes go.
   const bool publishes = command.has(kPubSub) && command.has(kMayReplicate);
   if (publishes && of_gateway() && route.shard != nullptr) flags |= kWrite;
-  // In a cluster, any node takes a message once the subscribers have had time to listen there. Only
-  // gateways that ask for GATEWAY FEATURES have such subscribers.
-  if (of_gateway() && gateway->has_features && has_message_for_any_node(flags, route)) {
+  // In a cluster, any node takes a message once the subscribers have had time to listen there.
+  if (of_gateway() && has_message_for_any_node(flags, route)) {
     if (refuses_slot(route.slot)) return std::string(errors::kServedSince);
     if (server_.subscriber_links().awaits_links()) {
       slot_refused(route.slot);

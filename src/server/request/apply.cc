@@ -214,7 +214,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   auto slots = std::move(request.slots);
   request.stage = NodeRequest::Stage::kNew;
   const bool watches = names_watcher(command, number);
-  if (watches) transaction().watcher = gateway->watcher_name(number);
+  if (watches) transaction().watcher = GatewayLink::watcher_name(number);
   if (goes_into_queue(command, number)) {
     request.number = number;  // it is EXEC's
     const size_t before = transaction().queued_bytes();

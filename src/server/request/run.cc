@@ -240,7 +240,7 @@ Preparation& Session::preparation() {
     take_slots(*this, args_of(parsed)[1]);
     return true;
   }
-  // Older gateways do not name their connections.
+  // A connection that logs in late could not be named in its greeting.
   if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
     GatewayLink::of(*this, server_);
   }

@@ -97,39 +97,11 @@ bool valid(const Effect& effect) {
   }
 }
 
-// The oldest version of entries that can hold the effect.
-uint8_t version_for(const Effect& effect) {
-  switch (effect.type) {
-    case EffectType::kRemember: {
-      Remembered of;
-      const bool has_user =
-          Remembered::decode(effect.value, &of) && of.tag.user != WriteTag::kNoUser;
-      if (of.quotes || of.amends) return kEntryVersionDistinct;
-      return has_user ? kEntryVersionUsers : kEntryVersionRemembers;
-    }
-    case EffectType::kHold:
-    case EffectType::kEmpty:
-      return kEntryVersionSlots;
-    case EffectType::kFeeds:
-      return kEntryVersionFeeds;
-    case EffectType::kEmptyDb:
-    case EffectType::kShare:
-      return kEntryVersionShared;
-    case EffectType::kPutIndex:
-    case EffectType::kEraseIndex:
-      return kEntryVersionDocuments;
-    case EffectType::kPutTransaction:
-    case EffectType::kEraseTransaction:
-      return kEntryVersionTransactions;
-    case EffectType::kRename:
-      return kEntryVersionUsers;
-    case EffectType::kCountDistinct:
-      return kEntryVersionDistinct;
-    case EffectType::kPutValue:
-      return effect.value.starts_with(rdb_types::kModule) ? kEntryVersionDocuments : kEntryVersion;
-    default:
-      return effect.type >= EffectType::kJsonPut ? kEntryVersionDocuments : kEntryVersion;
-  }
+// Readers that look for renames, slots or transactions pass over the entries of the first version.
+bool fits_first_version(const Effect& effect) {
+  if (effect.type == EffectType::kPutValue) return !effect.value.starts_with(rdb_types::kModule);
+  return effect.type < EffectType::kRemember ||
+         (effect.type >= EffectType::kHashSet && effect.type < EffectType::kJsonPut);
 }
 
 void encode_record_head(ObjectType type, Seq mod_seq, int64_t expire_at_ms, std::string* out) {
@@ -367,7 +339,7 @@ void EntryWriter::begin(const EntryHeader& header) {
 void EntryWriter::add(const Effect& effect) {
   HF_ASSERT(open_);
   ++header_.effects;
-  if (effect.type > EffectType::kMapDatabases) require(version_for(effect));
+  if (!fits_first_version(effect)) require(kEntryVersionDistinct);
   constexpr size_t kShort = 512;
   const std::string_view key = has_key(effect.type) ? effect.key.bytes : std::string_view();
   const std::string_view value = has_value(effect.type) ? effect.value : std::string_view();

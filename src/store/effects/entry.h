@@ -19,24 +19,14 @@
 namespace holdfast {
 
 inline constexpr size_t kEntryHeaderBytes = 44;
+// The versions differ only in which effects an entry may have. Each admits those of the ones
+// before.
 inline constexpr uint8_t kEntryVersion = 2;
-// The same with effects of type kRemember, which older versions do not know.
-inline constexpr uint8_t kEntryVersionRemembers = 3;
-// Likewise of types kHold and kEmpty.
-inline constexpr uint8_t kEntryVersionSlots = 4;
-// Likewise of type kFeeds.
-inline constexpr uint8_t kEntryVersionFeeds = 5;
-// Likewise of types kEmptyDb and kShare, and with effects on a cluster's other databases than 0.
-inline constexpr uint8_t kEntryVersionShared = 6;
-// Likewise with documents, Bloom filters or indexes.
-inline constexpr uint8_t kEntryVersionDocuments = 7;
-// An entry has this version if it has a pledge or decision of a cross-shard transaction.
-inline constexpr uint8_t kEntryVersionTransactions = 8;
-// An entry has this version if one of its outcomes belongs to a user, or if it has a rename.
-inline constexpr uint8_t kEntryVersionUsers = 9;
-// An entry has this version if it has an effect of type kCountDistinct, or an outcome that quotes
-// or amends.
-inline constexpr uint8_t kEntryVersionDistinct = 10;
+inline constexpr uint8_t kEntryVersionSlots = 4;         // kHold and kEmpty
+inline constexpr uint8_t kEntryVersionShared = 6;        // kEmptyDb and kShare
+inline constexpr uint8_t kEntryVersionTransactions = 8;  // pledges and decisions
+inline constexpr uint8_t kEntryVersionUsers = 9;         // kRename
+inline constexpr uint8_t kEntryVersionDistinct = 10;     // all effects
 
 enum class EntryKind : uint8_t {
   kEffects,     // on the keyspace: store/effects/effect.h

@@ -67,6 +67,7 @@ struct World {
       map.shards.push_back(shard);
     }
     gateway->set_map(std::move(map));
+    gateway->topology().spans_shards = false;  // The fake nodes run no transactions over shards.
   }
 
   std::unique_ptr<Peer> client() {

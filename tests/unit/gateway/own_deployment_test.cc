@@ -12,7 +12,7 @@ namespace holdfast::own_deployment_test {
 namespace {
 
 constexpr Identity kOurs = 0x1000, kTheirs = 0x2000;
-constexpr std::string_view kOlderRelease = "-ERR unknown subcommand 'MEET'\r\n";
+constexpr std::string_view kRedis = "-ERR unknown command 'GATEWAY'\r\n";
 
 // A gateway that asks seeds, unless a test changes its mode.
 struct Meetings {
@@ -105,13 +105,13 @@ TEST_CASE("own deployment: a seed without a proof is used only when no other has
     m.options.cluster_secret = "new";
     m.options.gateway_seeds = {"h:1", "h:2"};
     CHECK_FALSE(m.uses({kTheirs}));
-    CHECK_FALSE(m.takes(kOlderRelease));
+    CHECK_FALSE(m.takes(kRedis));
     CHECK(m.own.refusal().empty());
-    Introduction own{.has_secret = true};  // Its upgrade is not finished.
+    Introduction own{.has_secret = true};  // It is empty.
     own.proof = own.proof_of_node("new", "7");
     if (another_proves) CHECK(m.uses(own));
     m.own.note_all_seeds_tried();
-    CHECK(m.takes(kOlderRelease));
+    CHECK(m.takes(kRedis));
     CHECK(m.uses({kTheirs}) == !another_proves);
   }
 }
@@ -120,10 +120,16 @@ TEST_CASE("own deployment: servers without an identity are used until a label is
   Meetings m;
   for (const bool labelled : {false, true}) {
     CHECK(m.uses({.identity = kOurs, .labelled = labelled}));
-    CHECK(m.takes(kOlderRelease) == !labelled);
+    CHECK(m.takes(kRedis) == !labelled);
     CHECK(m.uses({}) == !labelled);
     CHECK(m.uses({.coordinates = true}));
   }
+}
+
+TEST_CASE("own deployment: a release before 0.3.0 is refused, with the step to take") {
+  Meetings m;
+  CHECK_FALSE(m.takes("-ERR unknown subcommand 'MEET'. Try GATEWAY HELP.\r\n"));
+  CHECK(m.says("Stop all nodes"));
 }
 
 TEST_CASE("own deployment: a node's gateway goes by what it is told") {

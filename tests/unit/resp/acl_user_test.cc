@@ -363,7 +363,6 @@ TEST_CASE("acl: a user is confined to databases, whichever argument names them")
   REQUIRE(world.set("on ~* +@all db=2,1,2").empty());
   const AclUser& user = *world.acl.find("u");
   CHECK(user.describe().ends_with(" db=1,2 +@all"));
-  CHECK(user.selectors()[0].rule_newer_than(StoreFormat::kOf02) == "db=1,2");
   const std::tuple<int, std::string_view, std::string_view> cases[] = {
       {1, "get k", "ok"},
       {0, "get k", "database 0"},

@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include "base/held_memory.h"
-#include "replica/required_format.h"
 #include "tests/support/disk_server.h"
 
 namespace holdfast::backlog_test {
@@ -17,8 +16,7 @@ std::string bulk(const std::string& text) {
 }
 
 struct Backlog : DiskServer {
-  explicit Backlog(bool upgraded = true) {
-    if (upgraded) require_format(shard().engine(), StoreFormat::kOf02);
+  Backlog() {
     CollectionLimits limits;
     limits.large_bytes = limits.part_bytes = 1024;
     limits.list_max_listpack_size = 8;
@@ -89,8 +87,7 @@ TEST_CASE("backlog: a RENAME is undone with what came before and after it") {
   CHECK(backlog.run({"LINDEX", "q", "-1"}) == bulk(job(kJobs - 1)));
 }
 
-TEST_CASE("backlog: RENAME logs the value for older releases and for a feed") {
-  CHECK(Backlog(false).copies({"RENAME", "q", "r"}));
+TEST_CASE("backlog: RENAME logs the value for a feed") {
   Backlog backlog;
   REQUIRE(backlog.run({"FEED", "CREATE", "changes", "MATCH", "s*"})[0] != '-');
   CHECK_FALSE(backlog.copies({"RENAME", "q", "r"}));

@@ -13,8 +13,7 @@ constexpr uint64_t kValueBytes = 20'000, kLittleBytes = 1000;
 
 // The string "k" and the field "7" of the hash "h" have a large value.
 struct Node : DiskServer {
-  explicit Node(StoreFormat format = StoreFormat::kOf03) {
-    REQUIRE(shard().engine().set_format(format).ok());
+  Node() {
     run({"SET", "k", std::string(kValueBytes, 'k')});
     run({"HSET", "h", "small", "1", "7", std::string(kValueBytes, 'h')});
   }
@@ -114,14 +113,6 @@ TEST_CASE("quotes: nothing is spelled out for a change that is undone, or for a 
   CHECK(node.numbered(1, {kGetEx}) == reply);
   CHECK(node.numbered(2, {{"DEL", "k"}}) == ":1\r\n");
   CHECK(node.logged() < kLittleBytes);
-}
-
-TEST_CASE("quotes: there are none before the upgrade is finished") {
-  Node node(StoreFormat::kOf02);
-  node.logged();
-  node.numbered(1, {kGetEx});
-  CHECK(node.logged() > kValueBytes);
-  CHECK(!node.shard().engine().info().allows(StoreFormat::kOf03));
 }
 
 }  // namespace holdfast::quoting_writes_test

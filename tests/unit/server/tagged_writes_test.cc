@@ -308,19 +308,6 @@ std::string numbered_exec(TestClient& client, int number, const std::string& key
   return client.run({"EXEC"});
 }
 
-class UpgradedEngine final : public MemEngine {
- public:
-  explicit UpgradedEngine(const bool& finished) : finished_(finished) {}
-  EngineInfo info() const override {
-    EngineInfo facts = MemEngine::info();
-    if (!finished_) facts.format = StoreFormat::kLastOf01;
-    return facts;
-  }
-
- private:
-  const bool& finished_;
-};
-
 }  // namespace
 
 TEST_CASE("tag: without a login, the command behind it is refused and nothing is logged") {
@@ -367,23 +354,6 @@ TEST_CASE("tag: a gateway asks under its own login what became of a user's EXEC"
   // Another user's reply is not taken for it.
   CHECK(numbered_exec(bob, 3, "bob") == "*1\r\n:1\r\n");
   CHECK(ask(3).starts_with("-UNKNOWN"));
-}
-
-TEST_CASE("tag: a write runs once across the end of an upgrade") {
-  bool finished = false;
-  CommandFixture f({}, std::make_unique<UpgradedEngine>(finished));
-  TestClient &ann = connect_as(f, "ann"), &waiting = connect_as(f, "ann");
-  CHECK(numbered(ann, 1, 1, 1, {"INCR", "ann"}) == ":1\r\n");
-  CHECK(f.keyspace().catalog().outcomes().find({77, 1, 1, 1}).reply == ":1\r\n");  // the old form
-  begin(waiting, 2, 1, {"BLPOP", "ann:queue", "0"});
-  f.advance_ms(200);
-  finished = true;
-  CHECK(numbered(ann, 1, 2, 1, {"INCR", "ann"}) == ":2\r\n");
-  CHECK(numbered(ann, 1, 1, 1, {"INCR", "ann"}) == ":1\r\n");
-  begin(ann, 2, 1, {"BLPOP", "ann:queue", "0"});
-  CHECK(waiting.closed());
-  f.advance_ms(61'000);
-  CHECK(numbered(connect_as(f, "bob"), 1, 1, 1, {"INCR", "bob"}).starts_with("-UNKNOWN"));
 }
 
 }  // namespace holdfast::tagged_writes_test

@@ -33,23 +33,12 @@ TEST_CASE("databases: one is hidden, and does not expire, while its slot moves")
   CHECK((!shows(0) && shows(1) && shows(2)));
 }
 
-TEST_CASE("databases: slots of database 0 are emptied in the old form unless others have keys") {
+TEST_CASE("databases: slots of database 0 are emptied without those of other databases") {
   Keyspace keyspace(1);
   const KeyRef key = keyspace.key("key");
   const std::string slots = slots_image(kAllSlots);
-  const auto version_of = [](const Effect& effect) {
-    std::string bytes;
-    EntryWriter writer(&bytes);
-    writer.begin({});
-    writer.add(effect);
-    writer.end();
-    return read_entry_header(bytes).value().version;
-  };
   apply(Effect::put_string(0, key, "value", 0), 1, keyspace);
-  CHECK(version_of(Effect::empty_spread(keyspace, slots)) == 4);
   apply(Effect::put_string(3, key, "value", 0), 2, keyspace);
-  CHECK(version_of(Effect::empty_spread(keyspace, slots)) == 6);
-  CHECK(version_of(Effect::share("state")) == 6);
   apply(Effect::empty_spread(keyspace, slots), 3, keyspace);
   CHECK((keyspace.size(0) == 0 && keyspace.size(3) == 1));
 }

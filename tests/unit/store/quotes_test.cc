@@ -5,7 +5,6 @@
 #include <string>
 
 #include "replica/checkpoint.h"
-#include "replica/required_format.h"
 #include "store/effects/quotes.h"
 
 namespace holdfast::quotes_test {
@@ -16,15 +15,6 @@ const WriteTag kWrite{77, 1, 1, 1, 7};
 
 std::string example() {
   return QuotingReply{2009, 0x0102030405060708, {{"$2000\r\n", {0, "k"}}}, "\r\n"}.encode();
-}
-
-StoreFormat format_for(const Remembered& remembered) {
-  std::string bytes;
-  EntryWriter writer(&bytes);
-  writer.begin({});
-  writer.add(Effect::remember(remembered.encode()));
-  writer.end();
-  return format_for_entry(peek_entry_header(bytes));
 }
 
 }  // namespace
@@ -44,15 +34,11 @@ TEST_CASE("quotes: golden bytes") {
   CHECK(!Remembered::decode(Remembered{{77, 1, 1, 1}, true, bytes, true}.encode(), &back));
 }
 
-TEST_CASE("quotes: older releases are kept from entries and checkpoints that have some") {
+TEST_CASE("quotes: a checkpoint keeps which values are quoted") {
   const std::string bytes = example();
-  CHECK(format_for({kWrite, true, "+OK\r\n"}) == StoreFormat::kOf02);
-  CHECK(format_for({kWrite, true, bytes, true}) == StoreFormat::kOf03);
-  CHECK(format_for({kWrite, true, "+OK\r\n", false, true}) == StoreFormat::kOf03);
   Keyspace keyspace(1), loaded(2);
   keyspace.catalog().remember({kWrite, true, bytes, true}, 1);
   const std::string state = encode_checkpoint_state({}, {}, keyspace);
-  CHECK(format_for_state(state) == StoreFormat::kOf03);
   LogSummary log;
   Membership members;
   bool whole = false;

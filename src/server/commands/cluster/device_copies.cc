@@ -98,16 +98,6 @@ bool try_to_reply(Device& device, LogReader& log, ChangesReply& answer, ReplyWri
   return !log.lost().ok();
 }
 
-// A release before 0.3.0 would serve a half-restored device, and would miscount its LSNs.
-bool may_restore_devices(CommandContext& c) {
-  if (c.server.shards().in_cluster()) {
-    const ClusterMap* map = c.server.hooks().cluster_map();
-    return map != nullptr && map->allows(StoreFormat::kOf03);
-  }
-  Shard* only = c.server.shards().only();
-  return only != nullptr && only->engine().info().allows(StoreFormat::kOf03);
-}
-
 void reply_restore_state(CommandContext& c, Device& device) {
   const Facts facts{c.reply};
   c.reply.map(3);
@@ -148,10 +138,6 @@ void reply_changes(CommandContext& c, DeviceRecord::Kind kind) {
 }
 
 Device* device_to_restore(CommandContext& c, DeviceRecord::Kind kind, uint64_t* fence) {
-  if (!may_restore_devices(c)) {
-    c.fail("ERR devices can be restored once the upgrade is finished: run holdfast upgrade finish");
-    return nullptr;
-  }
   Device* device = named_device(c, kind);
   if (device == nullptr) return nullptr;
   if (c.argc() == 4 && c.is(3, "STATE")) {

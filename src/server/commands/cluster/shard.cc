@@ -327,8 +327,7 @@ constexpr CommandSpec kShardRows[] = {
     operator_row("copies", -3, kOperatorChange, at_leader<shard_copies>,
                  "Sets how many copies a shard has, or each.", "copies [shard]"),
     operator_row("transactions", -2, kOperatorChange, at_leader<shard_transactions>,
-                 "Lets commands, transactions and scripts use keys of several shards, or returns "
-                 "whether they may. Nodes cannot go back to an older version afterwards.",
+                 "Confirms that commands, transactions and scripts may use keys of several shards.",
                  "[ON]"),
     kClusterRows.row("upgrade", 3, kOperatorChange & ~kLoading, {}, shard_upgrade, "0.2.0",
                      "O(N) where N is the number of nodes",

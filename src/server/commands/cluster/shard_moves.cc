@@ -162,12 +162,10 @@ void shard_balance(CommandContext& c, ClusterAdmin& admin) {
 }
 
 // SHARD TRANSACTIONS [ON]
-void shard_transactions(CommandContext& c, ClusterAdmin& admin) {
-  if (c.argc() == 2) return c.reply.bulk(admin.map().transactions ? "on" : "off");
-  if (c.argc() == 3 && c.is(2, "on")) {
-    return reply_decided(c, admin.carry_out(AllowTransactions{}).status());
-  }
-  c.fail("ERR SHARD TRANSACTIONS takes ON or nothing: they cannot be switched off again");
+void shard_transactions(CommandContext& c, ClusterAdmin&) {
+  if (c.argc() == 2) return c.reply.bulk("on");
+  if (c.argc() == 3 && c.is(2, "on")) return c.reply.ok();
+  c.fail("ERR SHARD TRANSACTIONS takes ON or nothing: they cannot be switched off");
 }
 
 // SHARD COPIES copies [shard]

@@ -13,7 +13,6 @@
 #include "server/commands/data/repeated_names.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/data/values.h"
-#include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
 #include "server/request/needs.h"
 #include "server/sync/source_conn.h"
@@ -90,7 +89,7 @@ bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
   if (!restore_value(payload, max_bytes, c.keyspace().limits(), value)) {
     return refuse(c, "ERR Bad data format");
   }
-  return value->type < ObjectType::kDocument || may_make_documents(c);
+  return true;
 }
 
 // --- RESTORE key 0 payload ADDGROUPS ---

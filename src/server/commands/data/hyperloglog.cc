@@ -65,8 +65,7 @@ bool add_to_copy(CommandContext& c, const KeyRef& key, std::string value, bool f
   }
   *changed = fresh || !elements.empty();
   if (!*changed) return true;
-  if (!fresh && was_short && value.size() < hll::kDenseBytes && elements.size() < value.size() &&
-      c.shard().engine().info().allows(StoreFormat::kOf03)) {
+  if (!fresh && was_short && value.size() < hll::kDenseBytes && elements.size() < value.size()) {
     c.edit(EffectType::kCountDistinct, key, elements);
   } else {
     hll::mark_outdated(&value);

@@ -104,7 +104,7 @@ bool can_log_names(const Shards& shards, Shard& shard, int db, const Object& obj
   const bool is_large =
       in_parts(object, keyspace.parts(), keyspace.limits()) ||
       (object.is_collection() && object.memory() >= keyspace.limits().large_bytes);
-  if (!is_large || !shard.engine().info().allows(StoreFormat::kOf02)) return false;
+  if (!is_large) return false;
   if (shards.spreads(db) && from.slot != to.slot) return false;
   const Feeds& feeds = keyspace.catalog().feeds();
   return std::ranges::none_of(std::array{from.bytes, to.bytes}, [&](std::string_view key) {

@@ -8,7 +8,6 @@
 #include "base/probe_room.h"
 #include "server/commands/data/repeated_names.h"
 #include "server/commands/data/values.h"
-#include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
 
 namespace holdfast {
@@ -90,7 +89,7 @@ bool create_bloom(CommandContext& c, const KeyRef& key, const BloomOptions& opti
       options.error.value_or(std::min(defaults.bloom_error_rate, BloomShape::kMaxErrorOfRedis)),
       options.scales ? options.expansion.value_or(defaults.bloom_expansion) : 0);
   if (!shape) return refuse(c, kBloomTooLarge);
-  if (!may_make_documents(c) || !c.may_make_value(shape->bytes)) return false;
+  if (!c.may_make_value(shape->bytes)) return false;
   add_bloom_layer(c, key, *shape);
   return true;
 }

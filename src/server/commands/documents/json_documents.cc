@@ -11,7 +11,6 @@
 #include "json/select.h"
 #include "server/commands/data/repeated_names.h"
 #include "server/commands/documents/json.h"
-#include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
 #include "store/types/document.h"
 
@@ -139,7 +138,6 @@ JsonTargets json_targets(CommandContext& c, const Lookup& document, const JsonPa
   if (!document) {
     if (!may_add) return {};
     if (!path.parsed().is_root()) throw JsonRefusal{"ERR new objects must be created at the root"};
-    if (std::string old = refusal_of_documents(c); !old.empty()) throw JsonRefusal{std::move(old)};
     return {{}, json::Place()};
   }
   const json::Value root = document_root(document.collection());
@@ -159,7 +157,6 @@ void json_set_root(CommandContext& c, const Lookup& document) {
   json::Edit().encode(&operands);
   const Result<size_t> parsed = json::parse(c.args[3], &operands);
   if (!parsed.ok()) return c.fail("ERR " + parsed.status().message());
-  if (!document && !may_make_documents(c)) return;
   c.edit(EffectType::kJsonPut, document.key, operands);
   c.notify(NotifyClass::kModule, c.command.spec.name, document.key);
   c.reply.ok();

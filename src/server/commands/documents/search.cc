@@ -111,16 +111,12 @@ std::optional<search::Results> search_steps(CommandContext& c, IndexCall& call,
   while (search->step(now_ms, check)) {
     if (call.pauses()) return std::nullopt;
   }
-  const uint64_t matches = search->choose(now_ms);
-  if (phase == IndexProgress::kSearching && matches <= request.most_matches) {
+  search->choose(now_ms);
+  if (phase == IndexProgress::kSearching) {
     phase = IndexProgress::kReading;
     if (!read_page(c, call)) return std::nullopt;
   }
   call.observe();
-  if (matches > request.most_matches) {
-    c.fail("ERR FT.AGGREGATE takes at most 100,000 matches until all gateways are upgraded");
-    return std::nullopt;
-  }
   for (; search->has_unread(); check()) search->read_next(c.server.hooks().memory_for_one());
   return search->finish();
 }
@@ -157,29 +153,22 @@ void run_on_index(CommandContext& c, int64_t timeout_ms,
   }
 }
 
-void search_and_reply(CommandContext& c, IndexCall& call, const search::Request& request) {
-  const std::optional<search::Results> results = search_steps(c, call, request);
-  if (!results) return;
-  if (c.within == nullptr) return reply_search(c.reply, request, *results);
-  if (!request.wish) return reply_index_part(c, results->encode());
-  const std::string_view mark = results->is_by_text ? search::NodePart::kByText : "";
-  reply_node_part(c, call, {{}, results->encode(), std::string(mark)});
-}
-
-void return_booleans(search::Request& request, bool as_digits) {
-  for (search::Returned& field : request.returned) field.booleans_as_digits = as_digits;
-}
-
 void ft_search(CommandContext& c) {
   const auto request = parsed_once(c, &IndexProgress::request, [&c](search::Request& parsed) {
-    return_booleans(parsed, c.server.options().search_booleans_as_digits);
+    for (search::Returned& field : parsed.returned) {
+      field.booleans_as_digits = c.server.options().search_booleans_as_digits;
+    }
     if (c.within == nullptr || !parsed.wish) return;
     parsed.bounds = search::PageBounds::decode(*parsed.wish).value_or(parsed.bounds);
   });
   if (request == nullptr) return;
   run_on_index(c, request->timeout_ms, [&](IndexCall& call) {
     call.progress().request = request;
-    search_and_reply(c, call, *request);
+    const std::optional<search::Results> results = search_steps(c, call, *request);
+    if (!results) return;
+    if (c.within == nullptr) return reply_search(c.reply, *request, *results);
+    const std::string_view mark = results->is_by_text ? search::NodePart::kByText : "";
+    reply_node_part(c, call, {{}, results->encode(), std::string(mark)});
   });
 }
 
@@ -241,19 +230,16 @@ void aggregate_steps(CommandContext& c, IndexCall& call, const search::Aggregati
   reply_rows(c.reply, table.rows, table.size, table.total);
 }
 
-// An older gateway runs all steps itself, on the results of a search.
 void ft_aggregate(CommandContext& c) {
   if (c.argc() > 3 && c.args[3] == kKeepOption) return keep_rows_of_gateway(c);
   const auto plan = parsed_once(c, &IndexProgress::plan, [&c](search::Aggregation& parsed) {
-    if (c.within == nullptr) return;
-    if (!parsed.request.wish) return return_booleans(parsed.request, false);
+    if (c.within == nullptr || !parsed.request.wish) return;
     parsed.narrow(search::RowsWish::decode(*parsed.request.wish).value_or(search::RowsWish()));
   });
   if (plan == nullptr) return;
   if (plan->cursor && c.stands_in()) throw AskPrimary{};  // FT.CURSOR goes there.
   run_on_index(c, plan->request.timeout_ms, [&](IndexCall& call) {
     call.progress().plan = plan;
-    if (c.within != nullptr && !plan->request.wish) return search_and_reply(c, call, plan->request);
     aggregate_steps(c, call, *plan);
   });
 }

@@ -11,7 +11,6 @@
 #include "search/record.h"
 #include "server/commands/documents/index_call.h"
 #include "server/commands/documents/search_replies.h"
-#include "server/commands/documents/upgrades.h"
 #include "server/search/cursors.h"
 
 namespace holdfast {
@@ -59,7 +58,6 @@ void put_definition(CommandContext& c, std::span<Shard* const> shards, std::stri
       return c.fail("ERR there may be at most 1000 indexes");
     }
   }
-  if (!shards.empty() && !may_make_documents(c)) return;
   for (Shard* shard : shards) {
     c.bind_all(*shard);
     if (words_in(*shard, name) != nullptr) c.emit(Effect::erase_index(name));
@@ -87,11 +85,10 @@ void create_index(CommandContext& c, bool quietly) {
       return c.fail(kIndexExists);
     }
   }
-  if (index.value().needs_new_release() && !may_use_new_definitions(c, lack)) return;
   put_definition(c, lack, c.args[1], index.value().words);
 }
 
-// The words of the new fields are appended to the definition, so any release can read it.
+// The words of the new fields are appended to the definition.
 void alter_index(CommandContext& c, bool quietly) {
   if (!c.is(2, "schema") || !c.is(3, "add")) {
     return c.fail("ERR FT.ALTER takes SCHEMA ADD and the new fields, and no options");
@@ -116,7 +113,6 @@ void alter_index(CommandContext& c, bool quietly) {
     lack.push_back(shard);
   }
   if (!altered) return reply_changed(c, lack);
-  if (altered->needs_new_release() && !may_use_new_definitions(c, lack)) return;
   put_definition(c, lack, altered->name, altered->words);
 }
 
@@ -152,7 +148,7 @@ void put_alias(CommandContext& c, std::string_view index, AliasChange change) {
     if (!may_use_name(c, *shard, alias, kDropsIndex)) return;
     lack.push_back(shard);
   }
-  if (may_use_new_definitions(c, lack)) put_definition(c, lack, alias, wanted);
+  put_definition(c, lack, alias, wanted);
 }
 
 void erase_key_of(CommandContext& c, const search::Index& index, const KeyRef& key) {

@@ -197,9 +197,8 @@ void reply_field_statistics(ReplyWriter& reply, const search::Definition& index,
 void reply_search(ReplyWriter& reply, const search::Request& request,
                   const search::Results& results) {
   const uint64_t total = std::min(results.total, results.order.nearest);
-  const bool with_sort_keys = !request.sort_keys_at.empty();
-  const size_t parts =
-      1 + (request.with_scores ? 1 : 0) + (with_sort_keys ? 1 : 0) + (request.no_content ? 0 : 1);
+  const size_t parts = 1 + (request.with_scores ? 1 : 0) + (request.with_sort_keys ? 1 : 0) +
+                       (request.no_content ? 0 : 1);
   begin_results(reply, results.hits.size(), parts, total);
   for (const search::Hit& hit : results.hits) {
     if (reply.resp3()) reply.map(parts + 1);
@@ -209,7 +208,7 @@ void reply_search(ReplyWriter& reply, const search::Request& request,
       begin_part(reply, "score");
       reply.real(hit.rank.score);
     }
-    if (with_sort_keys) {
+    if (request.with_sort_keys) {
       begin_part(reply, "sortkey");
       const bool has_key = request.sort_by && hit.rank.has_value;
       has_key ? reply_sort_key(reply, hit.rank, results.is_by_text) : reply.null();
