@@ -161,6 +161,11 @@ void Index::update(const KeyRef& key, bool needed, int64_t hidden_by_ms) {
     live = without_due_fields(*object, hidden_by_ms, keyspace_.limits());
     object = hash_size(live->collection()) > 0 ? live.get() : nullptr;
   }
+  if (live != nullptr) {
+    hiding_.emplace(key.bytes);
+  } else if (const auto hid = hiding_.find(key.bytes); hid != hiding_.end()) {
+    hiding_.erase(hid);
+  }
   if (!awaited_.empty()) stop_awaiting(key.bytes);
   auto* place = keys_.find(key);
   IndexedKey* entry = place == nullptr ? nullptr : place->get();
@@ -247,6 +252,12 @@ size_t Index::hide_due_fields(std::string_view key, int64_t now_ms) {
   hidden_by_ms_ = now_ms;
   update(keyspace_.key(key), true, now_ms);
   return step_bytes_;
+}
+
+void Index::reveal_fields(int64_t now_ms) {
+  if (now_ms >= hidden_by_ms_) return;
+  hidden_by_ms_ = 0;
+  for (const std::string& key : std::exchange(hiding_, {})) put_bytes(noted_, key);
 }
 
 // A row is due when the first of its fields is, so it lacks exactly those that expire earlier.

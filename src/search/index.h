@@ -22,6 +22,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -104,6 +105,8 @@ class Index {
   // Indexes a hash without its expired fields, where they may not be deleted. `key` may lie in the
   // index's own entry. Returns how many bytes it has read.
   size_t hide_due_fields(std::string_view key, int64_t now_ms);
+  // If the clock has been set back since then, those hashes count as changed.
+  void reveal_fields(int64_t now_ms);
   // The value as its row has it, valid until the next call. Throws ValueUnreadable.
   // REQUIRES: the key has a living row.
   const Object& value_of(std::string_view key);
@@ -171,9 +174,10 @@ class Index {
   Segment* open_ = nullptr;                         // takes new rows; null: the next one will
   uint64_t next_number_ = 1;
   LinearTable<IndexedKey, KeyTraits> keys_;
-  std::vector<FieldValues> values_;  // of the key at hand
-  HashCopy shown_;                   // what value_of() gave last, if it hid fields
-  int64_t hidden_by_ms_ = 0;         // the time of the last hide_due_fields()
+  std::vector<FieldValues> values_;            // of the key at hand
+  HashCopy shown_;                             // what value_of() gave last, if it hid fields
+  int64_t hidden_by_ms_ = 0;                   // the time of the last hide_due_fields()
+  std::set<std::string, std::less<>> hiding_;  // the hashes that are indexed without some fields
   const std::shared_ptr<const bool> hold_ = std::make_shared<bool>();
   Failure last_failure_;
   bool is_advised_ = false;

@@ -218,6 +218,7 @@ size_t IndexCall::erase_due(const search::Source& source) {
 
 bool IndexCall::bring_up_to_date() {
   for (const search::Source& source : sources_) {
+    source.index->reveal_fields(c_.now_ms);
     while (true) {
       if (!complete(*source.index)) return false;
       if (mutant(Mutant::kShowExpired) || erase_due(source) == 0) break;
