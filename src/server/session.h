@@ -63,6 +63,7 @@ class Session final : public FrontClient, public CallOrigin {
   void finish_reply(const CommandContext& context, uint64_t start);
   void discard_transaction() override;
   void reset() override;
+  void lose_user() override;
   void pause_ended() override {
     if (block_reason_ == BlockReason::kPause) unblock();
   }
@@ -254,6 +255,7 @@ class Session final : public FrontClient, public CallOrigin {
   TimerId block_timer_ = 0;
   Answer on_block_timeout_;
   Answered answered_;
+  bool ends_after_wait_ = false;
   bool wants_late_reply_ = true;  // CLIENT REPLY, as it was for the command that blocked
 
   std::vector<int> refused_slots_;   // of the input that is being run

@@ -196,8 +196,20 @@ bool Session::end_block(std::string_view error) {
   return true;
 }
 
+// The command at hand may be the one that has deleted the user on all nodes, and gets its reply.
+void Session::lose_user() {
+  if (block_reason_ == BlockReason::kSleep && last_command->has(kAdmin)) {
+    ends_after_wait_ = true;
+  } else if (!blocked() && last_command != nullptr && last_command->has(kOnShared)) {
+    close_after_reply();
+  } else {
+    FrontClient::lose_user();
+  }
+}
+
 void Session::unblock() {
   end_waiting();
+  if (ends_after_wait_) close_after_reply();
   update_reading();
   resume_soon();
 }

@@ -36,6 +36,19 @@ def test_a_user_ends_everywhere(shape):
             check("outside of a transaction" in str(replies[-1]), replies)
 
 
+def test_who_deletes_their_own_user_gets_the_reply():
+    with Group() as group:
+        primary = group.ports[group.primary()]
+        cases = [(port, ["ACL"]) for port in group.ports.values()] + [(primary, ["SHARE", "ACL"])]
+        for port, command in cases:
+            ask(primary, "SHARE", "ACL", "SETUSER", "me", "on", ">word", "+@all")
+            wait_for("the user", lambda: takers([port], "me", "word"))
+            with Client(port) as c:
+                c("AUTH", "me", "word")
+                check_equal(c(*command, "DELUSER", "me"), 1)
+                check_equal(c.socket.recv(1), b"")
+
+
 def test_a_user_that_the_primary_lacks_ends_everywhere_too():
     with Group() as group:
         primary = group.ports[group.primary()]
