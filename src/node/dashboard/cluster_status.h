@@ -20,8 +20,8 @@ namespace holdfast {
 // The program that a process runs, and the format of its store.
 struct NodeRelease {
   std::string who;  // such as "node 2"
-  std::string version, revision, engine;
-  uint32_t format = 0;  // 0: not told, as by releases before 0.2.0
+  std::string version, revision;
+  uint64_t format = 0;  // 0: not told
 };
 
 struct NodeStatus {
@@ -33,6 +33,8 @@ struct NodeStatus {
   std::string zone = {};
   std::optional<Figures> figures = {};
   uint64_t memory_limit = 0;  // 0: none, or not known
+  std::string link = {};      // where other nodes reach it
+  std::string boot_id = {};   // of its kernel; empty: not known
 };
 
 // What is known only to a process that is asked for the whole status. It is not nested in
@@ -57,6 +59,8 @@ struct ClusterStatus {
     int64_t node = 0;
     int64_t behind = -1;   // entries that it has not, of the primary's log; not known: negative
     bool stalled = false;  // its device does not complete what it was given
+    int64_t commit = -1;   // not known in the shard's epoch: negative
+    bool accepts_writes = false;
   };
   struct Shard {
     int64_t id = 0;

@@ -168,9 +168,15 @@ class Judge {
 
   bool is_one_server() const { return more_.kind == "server" || more_.processes > 1; }
 
+  // The containers of a machine have different addresses, but they fail with one kernel.
+  std::string fails_with(const Node& node) const {
+    if (node.boot_id.empty()) return machine_of(node);
+    return machine_of(**std::ranges::find(nodes_, node.boot_id, &Node::boot_id));
+  }
+
   size_t machine_count() const {
     std::set<std::string> machines;
-    for (const Node* node : nodes_) machines.insert(machine_of(*node));
+    for (const Node* node : nodes_) machines.insert(fails_with(*node));
     return machines.size();
   }
 
@@ -240,7 +246,7 @@ class Judge {
       const Node* node = find_node(copy.node);
       const std::string name = fmt::format("shard {}: the copy on node {}", shard.id, copy.node);
       if (is_sound(node) && !copy.stalled && !is_reported(name)) {
-        quorum.machines.push_back(machine_of(*node));
+        quorum.machines.push_back(fails_with(*node));
       }
     }
     return quorum;
@@ -250,7 +256,7 @@ class Judge {
     Quorum quorum{"the cluster", "coordinators"};
     for (const Node& node : more_.coordinators) {
       if (node.state != "joins") ++quorum.size;
-      if (is_sound(&node) && node.state != "empty") quorum.machines.push_back(machine_of(node));
+      if (is_sound(&node) && node.state != "empty") quorum.machines.push_back(fails_with(node));
     }
     quorum.needed = majority(quorum.size);
     return quorum;

@@ -2,7 +2,8 @@
 // serves, how many more machines may fail, to what moment it can be restored, and what to do about
 // each cause of trouble. `holdfast status` and the dashboard show it.
 //
-// A *machine* is the host in a node's address. All functions here are pure.
+// A *machine* is the host in a node's address, but nodes with the same boot ID count as one machine
+// that may fail. All functions here are pure.
 #pragma once
 
 #include <cstdint>

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <fstream>
 
 #include "base/version.h"
 #include "options/redis_settings.h"
@@ -52,6 +53,16 @@ void command_rows(const CallStats& calls, decltype(command_row) row, MetricSheet
   }
 }
 
+// All containers of a machine read the same one.
+const std::string& boot_id() {
+  static const std::string id = [] {
+    std::string word;
+    std::ifstream("/proc/sys/kernel/random/boot_id") >> word;
+    return word;
+  }();
+  return id;
+}
+
 }  // namespace
 
 void server_section(const InfoProcess& process, MetricSheet& t) {
@@ -73,6 +84,7 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.line("holdfast_revision", revision());
   t.line("holdfast_role", process.role);
   t.line("os", process.facts.operating_system);
+  t.line("boot_id", boot_id());
   t.gauge("arch_bits", "", sizeof(void*) * 8, "Width of a pointer in bits.");
   t.line("monotonic_clock", "POSIX clock_gettime");
   t.line("multiplexing_api", "epoll");

@@ -39,6 +39,15 @@ TEST_CASE("verdict: the weakest quorum says how many machines may fail") {
   CHECK(two.causes[0].is_notice);
 }
 
+TEST_CASE("verdict: containers with one boot ID are one machine") {
+  ClusterStatus all = cluster_of(3, 3);
+  for (NodeStatus& node : all.nodes) node.boot_id = node.address;
+  CHECK(judge(all, {}).spare_machines == 1);
+  for (NodeStatus& node : all.nodes) node.boot_id = "one kernel";
+  CHECK(judge(all, {}).can_lose ==
+        "no machine: shard 1 needs 2 of its 3 copies, and has 3 on 1 machine");
+}
+
 TEST_CASE("verdict: copies on one machine fail together, and one that lags does not count") {
   ClusterStatus all = cluster_of(3, 3);
   all.nodes[1].address = "h1:6381";
