@@ -51,6 +51,13 @@ for file in $files; do
   [ ! -e "/etc/holdfast/$file" ] || cmp -s "$file" "/etc/holdfast/$file" ||
     fail "/etc/holdfast/$file exists and differs; move it away if you want it replaced"
 done
+# A single server that does not show its keys has been configured by somebody, so it counts as used.
+if systemctl is-active --quiet holdfast; then
+  keys=$(holdfast cli -e info keyspace 2>/dev/null) && ! echo "$keys" | grep -q '^db' ||
+    fail "the single server on this machine is in use, and its data would not be served any more.
+Save it with 'holdfast backup DIR', run 'systemctl disable --now holdfast', and repeat this.
+Afterwards 'holdfast restore DIR' brings the data in."
+fi
 for file in $files; do put "$file"; done
 
 # The package's single server stops, so that nobody takes it for this one. Its data stays.

@@ -119,6 +119,20 @@ def test_a_group_grows_and_gets_new_certificates():
         check("this folder is for fd00::3" in said, said)
 
 
+@in_namespaces
+def test_a_single_server_with_data_is_not_taken_offline():
+    with tempfile.TemporaryDirectory() as directory:
+        site = Site(directory, ["10.0.0.1"])
+        pathlib.Path(directory, "10.0.0.1/etc/holdfast/holdfast.yaml").write_text(
+            "data.dir: /var/lib/main\n")
+        site.shell("ssh 10.0.0.1 'systemctl start holdfast && holdfast cli -e set k v'")
+        copy, install = commands_in(site.shell("holdfast init group 10.0.0.1 b c"))[:2]
+        said = site.shell(f"{copy}\n{install}", expect=1)
+        check("is in use" in said and "holdfast backup DIR" in said, said)
+        check_equal(site.shell("ssh 10.0.0.1 holdfast cli del k"), "1\n")
+        check("Started holdfast@member1" in site.shell(install), "an empty server gives way")
+
+
 def test_mistakes_are_refused_and_nothing_is_overwritten():
     with tempfile.TemporaryDirectory() as directory:
         def refused(arguments, code, words):
