@@ -90,8 +90,7 @@ def test_the_founding_job_follows_few_values():
     check_equal(jobs("found=null", "replicas=5", SMALL, "storage.className=a", "podAnnotations.a=b",
                      "resources.limits.memory=2Gi"), [job])
     check(jobs("image.tag=0.10.0")[0]["metadata"]["name"] != job["metadata"]["name"], "one name")
-    for without in "found=false", "image.tag=0.1.0", "image.tag=0.2.0-7":
-        check_equal(jobs(without), [], without)
+    check_equal(jobs("found=false"), [])
     labels = job["spec"]["template"]["metadata"]["labels"]
     for service in (o for o in render("db")[0] if o["kind"] == "Service"):
         check(not service["spec"]["selector"].items() <= labels.items(), service)
@@ -130,7 +129,7 @@ def test_the_options_of_init_reach_every_pod_that_needs_them():
 
 
 def test_a_new_release_has_a_sentinel_and_a_read_port():
-    for sets, wanted in ([], 2), (["sentinel=false"], 0), (["image.tag=0.2.0"], 0):
+    for sets, wanted in ([], 2), (["sentinel=false"], 0):
         objects, _ = render("db", *sets)
         service = next(o for o in objects if o["kind"] == "Service")
         container, = pod_spec(objects)["containers"]

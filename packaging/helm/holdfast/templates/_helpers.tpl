@@ -45,17 +45,12 @@ app.kubernetes.io/name: holdfast
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* This is not empty if the image's tag names a release before 0.3.0. */}}
-{{- define "holdfast.before03" -}}
-{{ regexFind "^v?0\\.[12]\\b" (toString .Values.image.tag) }}
-{{- end }}
-
 {{/* This is not empty if the pods open the Sentinel port and the read port. An upgrade keeps that. */}}
 {{- define "holdfast.sentinel" -}}
 {{- if kindIs "bool" .Values.sentinel }}
   {{- ternary "yes" "" .Values.sentinel }}
 {{- else if .Release.IsInstall }}
-  {{- empty (include "holdfast.before03" .) | ternary "yes" "" }}
+  {{- "yes" }}
 {{- else }}
   {{- range dig "spec" "ports" list (lookup "v1" "Service" .Release.Namespace (include "holdfast.name" .)) }}
     {{- if eq .name "sentinel" }}yes{{ end }}

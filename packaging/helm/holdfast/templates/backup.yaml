@@ -41,9 +41,7 @@ spec:
             - {{ include "holdfast.text" $backup.to | quote }}
             - --follow
             - --prune={{ $backup.keep | default "7d" }}
-            {{- /* Programs before 0.3.0 take only one host. */}}
-            {{- $old := ne (include "holdfast.before03" .) "" }}
-            {{- range $i := until (min (ternary 1 3 $old) .Values.replicas | int) }}
+            {{- range $i := until (min 3 .Values.replicas | int) }}
             - --host={{ $name }}-{{ add1 $i }}.{{ include "holdfast.domain" $ }}
             {{- end }}
             {{- if .Values.tlsSecret }}

@@ -76,7 +76,7 @@ template:
       {{- end }}
     {{- end }}
   {{- end }}
-  {{- if and $new (not $spec) (not (include "holdfast.before03" .)) }}
+  {{- if and $new (not $spec) }}
     {{- $spec = include "holdfast.foundSpec" . | fromYaml | toJson }}
   {{- end }}
 {{- end }}

@@ -72,10 +72,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ORDINAL
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            {{- if not (include "holdfast.before03" .) }}
-            {{- /* An old program under another tag ignores a variable, but would refuse an argument. */}}
             - {name: HOLDFAST_CLUSTER_FOUNDING, value: manual}
-            {{- end }}
             {{- $sentinel := and (eq $set.component "data") (include "holdfast.sentinel" .) }}
             {{- if $sentinel }}
             - {name: HOLDFAST_GATEWAY_READ_PORT, value: "6381"}
