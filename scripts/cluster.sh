@@ -8,7 +8,7 @@
 #   scripts/cluster.sh restart NODE|all [--dir DIR]
 #   scripts/cluster.sh grow N [--dir DIR]
 #
-# HOLDFAST names the program that the nodes run, which may be of any version.
+# HOLDFAST names the program that the nodes run, which may be an earlier release.
 # `holdfast help cluster` describes the rest.
 set -euo pipefail
 

@@ -26,6 +26,7 @@
 #include "cli/tools.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
+#include "resp/protocol/refusals.h"
 #include "search/definition.h"
 
 namespace holdfast {
@@ -40,12 +41,6 @@ constexpr const char* kNoSuchKey = "holdfast:cut-over:no-such-key";
 Result<std::string> info(RespClient& server, const std::string& section) {
   const Result<RespValue> answer = server.ask_ok({"INFO", section});
   return answer.ok() ? Result<std::string>(answer.value().text) : answer.status();
-}
-
-// 0 without it.
-uint64_t number(std::string_view info, std::string_view name) {
-  uint64_t value = 0;
-  return parse_number(info_field(info, name), &value) == std::errc() ? value : 0;
 }
 
 Status done(const Result<RespValue>& answer, const std::string& what) {
@@ -119,7 +114,7 @@ class WriteBarrier {
   // What is not refused waits for the end of the pause.
   Status try_a_write() {
     const Result<RespValue> answer = prober_.ask({"DEL", kNoSuchKey});
-    if (answer.ok() && answer.value().text.starts_with("NOREPLICAS")) return {};
+    if (answer.ok() && has_error_code(answer.value().text, {"NOREPLICAS"})) return {};
     const std::string said = !answer.ok()             ? "it got no answer"
                              : answer.value().error() ? answer.value().text
                                                       : "it was accepted";
@@ -204,8 +199,8 @@ class CutOver {
   Status check_whole() const {
     const Result<std::string> copy = info(ours_, "replication"), stats = info(ours_, "stats");
     if (!copy.ok() || !stats.ok()) return copy.ok() ? stats.status() : copy.status();
-    const uint64_t missing = number(copy.value(), "master_sync_left_out");
-    const uint64_t failed = number(stats.value(), "unexpected_error_replies");
+    const uint64_t missing = info_figure(copy.value(), "master_sync_left_out");
+    const uint64_t failed = info_figure(stats.value(), "unexpected_error_replies");
     if (missing + failed == 0 || command_.accept) return {};
     return Status::unavailable(
         std::to_string(missing) + " keys could not be copied, and " + std::to_string(failed) +
@@ -247,17 +242,14 @@ class CutOver {
 
   // Each member of a group has users and settings of its own, and any may become the primary.
   Status check_settings() const {
-    const std::vector<std::string> members = members_of_group(ours_);
-    std::string lacking = members.empty() ? lacking_at(ours_, "this server") : "";
-    for (const std::string& member : members) {
-      const Result<Address> at = Address::parse(member);
-      RespClient client(ours_.credentials());
-      const Status status =
-          at.ok() ? client.connect(at.value().host, at.value().port) : at.status();
-      if (status.ok()) {
-        lacking += lacking_at(client, member);
+    const Result<Survey> survey = glance_at(ours_);
+    if (!survey.ok()) return survey.status();
+    std::string lacking = survey.value().servers.empty() ? lacking_at(ours_, "this server") : "";
+    for (const Address& member : survey.value().servers) {
+      if (const auto client = connect_to(member, ours_.credentials()); client.ok()) {
+        lacking += lacking_at(*client.value(), member.to_string());
       } else {
-        say("{} was not compared: {}", member, status.message());
+        say("{} was not compared: {}", member.to_string(), client.status().message());
       }
     }
     if (lacking.empty()) return {};
@@ -375,7 +367,7 @@ class CutOver {
     return Wait("the last writes", kCatchUpWait).until([&] {
       const Result<std::string> ours = info(ours_, "replication");
       if (!ours.ok()) return Status::invalid(ours.status().message());  // Writers may be waiting.
-      if (number(ours.value(), "slave_repl_offset") >= wanted) return Status();
+      if (info_figure(ours.value(), "slave_repl_offset") >= wanted) return Status();
       return Status::unavailable("this server is too far behind " + where_);
     });
   }
@@ -480,7 +472,7 @@ class CutOver {
       const Result<std::string> state = info(theirs_, "replication");
       if (!state.ok()) return state.status();
       if (info_field(state.value(), "master_link_status") == "up") return Status();
-      const bool is_copying = number(state.value(), "master_sync_in_progress") != 0;
+      const bool is_copying = info_figure(state.value(), "master_sync_in_progress") != 0;
       if (!std::exchange(was_copying, is_copying) && is_copying) ++copies;
       if (is_copying && copies <= kCopies) {
         wait.extend();
@@ -520,7 +512,7 @@ class CutOver {
     }
     if (barrier_.scripts_write()) say("but scripts can still write there: stop it");
     const Result<std::string> state = info(theirs_, "replication");
-    if (state.ok() && number(state.value(), "connected_slaves") > 0) {
+    if (state.ok() && info_figure(state.value(), "connected_slaves") > 0) {
       say("it has replicas, and one of them will accept writes if it is promoted");
     }
   }

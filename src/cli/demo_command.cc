@@ -11,7 +11,7 @@
 
 #include "base/net/reserved_ports.h"
 #include "cli/demo_screen.h"
-#include "cli/status/cluster_survey.h"
+#include "cli/survey/node_health.h"
 #include "cli/tool_output.h"
 #include "cli/wait.h"
 #include "node/child_server.h"
@@ -86,11 +86,11 @@ Status Demo::may_go_on(int64_t since_ms, const std::string& waiting_for) {
 }
 
 std::optional<ClusterStatus> Demo::look() const {
-  RespClient coordinator({});
-  if (!coordinator.connect("127.0.0.1", coordinator_port_).ok()) return std::nullopt;
-  Result<ClusterStatus> cluster = ask_cluster(coordinator);
-  if (!cluster.ok() || cluster.value().shards.size() != 1) return std::nullopt;
-  return std::move(cluster.value());
+  const Address coordinator = Address::tcp("127.0.0.1", coordinator_port_);
+  Result<Survey> survey = take_survey(coordinator, {}, Survey::Depth::kWhole);
+  if (!survey.ok() || survey.value().all.shards.size() != 1) return std::nullopt;
+  add_health(coordinator.to_string(), "", health_asker({}), &survey.value());
+  return std::move(survey.value().all);
 }
 
 bool Demo::is_healthy() const {

@@ -74,7 +74,7 @@ Result<std::string> ask_client_port(const Options& options) {
   const Address address = local_address_of(options.resp_bind, port);
   RespClient client(credentials.value());
   const Status connected = client.connect(address.host, address.port);
-  if (connected.message().starts_with("connect to ")) return connected;
+  if (client.fd() < 0) return connected;  // Nothing listens there.
   const Result<RespValue> said = connected.ok() ? client.ask_ok({"GATEWAY", "HEALTH"}) : connected;
   if (said.ok()) return said.value().text;
   if (options.http_port != 0) return ask_http_port(options);

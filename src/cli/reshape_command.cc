@@ -6,7 +6,6 @@
 
 #include "cli/remove_member.h"
 #include "cli/shard_finder.h"
-#include "cli/status/cluster_survey.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "cli/wait.h"
@@ -21,7 +20,6 @@ namespace {
 constexpr Wait::Terms kReshapeWait{.seconds = 30, .min_pause_ms = 200};
 // The coordinators hear of a write within two reports of its node.
 constexpr int kReportsMs = 2500;
-constexpr std::string_view kWaits = "no plan yet: ";
 
 // Describes an entry of SHARD MOVES or SHARD BALANCE PLAN.
 std::string line_of(const RespValue& work) {
@@ -31,7 +29,7 @@ std::string line_of(const RespValue& work) {
   };
   const std::string& action = work.field("action").text;
   const std::string& waits_for = work.field("waits_for").text;
-  if (action == "wait") return std::string(kWaits) + waits_for;
+  if (action == "wait") return "no plan yet: " + waits_for;
   std::string line = action == "split"   ? "add a shard to relieve " + shard("from")
                      : action == "merge" ? "merge " + shard("from") + " into " + shard("to")
                                          : "slots " + work.field("slots").text + " from " +
@@ -51,59 +49,23 @@ std::string line_of(const RespValue& work) {
   return waits_for.empty() ? line : line + ", waits: " + waits_for;
 }
 
-// What a node that takes its share has of it.
-struct Share {
-  int64_t node = 0;
-  int64_t copies = 0, leads = 0;
-};
-
-struct Shares {
-  std::vector<Share> nodes;
-  size_t shards = 0;
-  bool has_preferred_nodes = false;
-  std::string changing;  // a shard whose primary or members change just now; or an error
-};
-
-Shares shares(RespClient& leader) {
-  Shares all;
-  const Result<RespValue> nodes = leader.ask({"NODE", "LIST"});
-  const Result<RespValue> views = leader.ask({"VIEW", "LIST"});
-  if (!nodes.ok() || !views.ok() || nodes.value().error() || views.value().error()) {
-    all.changing = "the coordinators do not say how the load lies";
-    return all;
-  }
-  const Result<RespValue> balance = leader.ask_ok({"SHARD", "BALANCE", "STATUS"});
-  all.has_preferred_nodes = balance.ok() && balance.value().field("has_preferred_nodes").number > 0;
-  for (const RespValue& node : nodes.value().elements) {
-    if (node.field("state").text != "up") continue;
-    all.nodes.push_back({node.field("node").number, node.field("copies").number});
-  }
-  for (const RespValue& view : views.value().field("views").elements) {
-    if (view.field("device").text.empty()) ++all.shards;
-    if (view.field("phase").text != "active") {
-      all.changing = "shard " + std::to_string(view.field("shard").number) + " changes its view";
-    }
-    for (Share& share : all.nodes) {
-      if (share.node == view.field("primary").number) ++share.leads;
-    }
-  }
-  return all;
+int64_t missing_shards(const ClusterStatus& cluster) {
+  return std::ranges::count(cluster.nodes, "up", &NodeStatus::state) -
+         std::ranges::count(cluster.shards, "", &ClusterStatus::Shard::device);
 }
 
 // A node has its share if no other one has two more. Zones can make that impossible.
-void add_uneven(const Shares& shares, std::vector<std::string>* lines) {
-  if (!shares.changing.empty()) lines->push_back(shares.changing);
-  int64_t copies = 0, leads = 0;
-  for (const Share& share : shares.nodes) {
-    copies = std::max(copies, share.copies);
-    leads = std::max(leads, share.leads);
-  }
-  for (const Share& share : shares.nodes) {
-    const bool leads_enough = shares.has_preferred_nodes || share.leads + 2 > leads;
-    if (share.copies + 2 > copies && leads_enough) continue;
+void add_uneven(const Survey& survey, std::vector<std::string>* lines) {
+  std::vector<NodeStatus> nodes = survey.all.nodes;
+  std::erase_if(nodes, [](const NodeStatus& node) { return node.state != "up"; });
+  for (const NodeStatus& node : nodes) {
+    const int64_t copies = std::ranges::max(nodes, {}, &NodeStatus::copies).copies;
+    const int64_t leads = std::ranges::max(nodes, {}, &NodeStatus::primaries).primaries;
+    const bool leads_enough = survey.has_preferred_nodes || node.primaries + 2 > leads;
+    if (node.copies + 2 > copies && leads_enough) continue;
     lines->push_back(
-        fmt::format("node {} has {} copies and leads {} shards, others up to {} and {}", share.node,
-                    share.copies, share.leads, copies, leads));
+        fmt::format("node {} has {} copies and leads {} shards, others up to {} and {}", node.id,
+                    node.copies, node.primaries, copies, leads));
   }
 }
 
@@ -123,81 +85,80 @@ Status order(RespClient& leader, const std::vector<std::string>& words) {
 
 // Only who leads a shard has slots of its own to serve: there are as many shards as nodes, at
 // least.
-Status spread(RespClient& leader) {
-  const Shares before = shares(leader);
+Status spread(const Survey& survey) {
   Status status;
-  for (size_t i = before.shards; i < before.nodes.size() && status.ok(); ++i) {
-    status = order(leader, {"SHARD", "JOIN"});
+  for (int64_t i = missing_shards(survey.all); i > 0 && status.ok(); --i) {
+    status = order(*survey.leader, {"SHARD", "JOIN"});
   }
-  return status.ok() ? order(leader, {"SHARD", "BALANCE", "ON"}) : status;
+  return status.ok() ? order(*survey.leader, {"SHARD", "BALANCE", "ON"}) : status;
 }
 
-// What is still to be done; empty: nothing. An error is a line, too: it may be another's turn to
-// lead. `uneven`: it is only that nodes have more than others.
-std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command, bool* uneven) {
+struct WorkLeft {
+  // An error is a line, too, because it may be another coordinator's turn to lead.
   std::vector<std::string> lines;
-  const auto add = [&](const std::vector<std::string>& question) {
-    const Result<RespValue> answer = leader.ask(question);
-    if (!answer.ok() || answer.value().error()) {
-      lines.push_back(answer.ok() ? answer.value().text : answer.status().message());
-      return;
+  bool lacks_plan = false, is_measuring = false;
+  bool is_only_uneven = false;  // Nothing moves, but some nodes have more than others.
+
+  void ask(RespClient& leader, const std::vector<std::string>& question) {
+    const Result<RespValue> answer = leader.ask_ok(question);
+    if (!answer.ok()) return lines.push_back(answer.status().message());
+    for (const RespValue& work : answer.value().elements) {
+      lines.push_back(line_of(work));
+      lacks_plan = work.field("action").text == "wait";
+      is_measuring = work.field("waits_for").text.ends_with(kIsBeingMeasured);
     }
-    for (const RespValue& work : answer.value().elements) lines.push_back(line_of(work));
-  };
-  if (!command.forget) add({"SHARD", "MOVES"});
-  if (command.node == 0) {
-    if (lines.empty()) add({"SHARD", "BALANCE", "PLAN"});
-    *uneven = lines.empty();
-    if (*uneven) {
-      const Shares now = shares(leader);
-      *uneven = now.changing.empty();
-      add_uneven(now, &lines);
-      if (command.plan && now.shards < now.nodes.size()) {
-        lines.push_back(
-            fmt::format("add shards until there are {}, one for each node, and move slots to them",
-                        now.nodes.size()));
-      }
-    }
-    return lines;
   }
-  const Result<RespValue> nodes = leader.ask_ok({"NODE", "LIST"});
-  if (!nodes.ok()) return {nodes.status().message()};
-  for (const RespValue& node : nodes.value().elements) {
-    if (node.field("node").number != command.node) continue;
-    const int64_t copies = node.field("copies").number;
-    if (copies > 0) lines.push_back(fmt::format("node {} has {} copies", command.node, copies));
-    if (command.forget) lines.push_back(fmt::format("node {} is still listed", command.node));
+};
+
+WorkLeft work_left(const Survey& survey, const ReshapeCommand& command) {
+  WorkLeft left;
+  std::vector<std::string>& lines = left.lines;
+  if (!command.forget) left.ask(*survey.leader, {"SHARD", "MOVES"});
+  for (const NodeStatus& node : survey.all.nodes) {
+    if (node.id != command.node) continue;
+    if (node.copies > 0)
+      lines.push_back(fmt::format("node {} has {} copies", node.id, node.copies));
+    if (command.forget) lines.push_back(fmt::format("node {} is still listed", node.id));
   }
-  return lines;
+  if (command.node == 0 && lines.empty()) left.ask(*survey.leader, {"SHARD", "BALANCE", "PLAN"});
+  if (command.node != 0 || !lines.empty()) return left;
+  for (const ClusterStatus::Shard& shard : survey.all.shards) {
+    if (shard.phase != "active") lines = {fmt::format("shard {} changes its view", shard.id)};
+  }
+  left.is_only_uneven = lines.empty();
+  add_uneven(survey, &lines);
+  if (command.plan && missing_shards(survey.all) > 0) {
+    lines.push_back(
+        fmt::format("add shards until there are {}, one for each node, and move slots to them",
+                    std::ranges::count(survey.all.nodes, "up", &NodeStatus::state)));
+  }
+  return left;
 }
 
 // Prints what is left to do, after waiting for it if the user has asked for that. The wait lasts
 // for as long as the work advances, whichever coordinator leads.
 ExitCode report_work(ShardFinder& finder, const ReshapeCommand& command) {
   Wait wait(command.plan ? "a plan" : "slots and copies to move", kReshapeWait);
-  std::vector<std::string> lines, notes;
-  bool uneven = false, measured = false;
+  WorkLeft left;
+  std::vector<std::string> notes;
+  bool measured = false;
   const Status waited = wait.until([&] {
-    const auto leader = finder.connect_to_leader();
-    uneven = false;
-    const std::vector<std::string> before =
-        std::exchange(lines, leader.ok() ? left(*leader.value(), command, &uneven)
-                                         : std::vector{leader.status().message()});
-    if (leader.ok() && command.node == 0 && !command.plan) notes = balance_notes(*leader.value());
-    if (lines.empty() || !(command.wait || (command.plan && lines[0].starts_with(kWaits)))) {
-      return Status();
-    }
+    const Result<Survey> survey = finder.ask_leader(Survey::Shape::kCluster);
+    const WorkLeft before =
+        std::exchange(left, survey.ok() ? work_left(survey.value(), command)
+                                        : WorkLeft{{survey.status().message()}});
+    if (survey.ok() && command.node == 0 && !command.plan) notes = survey.value().all.notes;
+    if (left.lines.empty() || !(command.wait || (command.plan && left.lacks_plan))) return Status();
     // Measuring always ends, but takes minutes for tens of millions of keys.
-    const bool measures = lines[0].ends_with(kIsBeingMeasured);
-    if (measures && !std::exchange(measured, true)) say("measuring the shards...");
-    if (measures || lines != before) wait.extend();
-    return Status::unavailable(lines[0]);
+    if (left.is_measuring && !std::exchange(measured, true)) say("measuring the shards...");
+    if (left.is_measuring || left.lines != before.lines) wait.extend();
+    return Status::unavailable(left.lines[0]);
   });
-  for (const std::string& line : lines) say("{}", line);
+  for (const std::string& line : left.lines) say("{}", line);
   for (const std::string& note : notes) say("note: {}", note);
-  if (waited.ok() && !lines.empty()) return ExitCode::kUnhealthy;
-  if (!waited.ok() && !uneven) return fail(ExitCode::kUnhealthy, waited.message());
-  say("{}", lines.empty() ? "done" : "the coordinators have nothing more to move");
+  if (waited.ok() && !left.lines.empty()) return ExitCode::kUnhealthy;
+  if (!waited.ok() && !left.is_only_uneven) return fail(ExitCode::kUnhealthy, waited.message());
+  say("{}", left.lines.empty() ? "done" : "the coordinators have nothing more to move");
   return ExitCode::kOk;
 }
 
@@ -209,23 +170,23 @@ ExitCode not_ordered(const Status& why) {
 }  // namespace
 
 ExitCode run_reshape(const ReshapeCommand& command) {
-  if (command.node != 0 && is_in_group(command.server)) {
-    const Status removed = remove_member(command.server, command.node);
+  const Result<Credentials> credentials = command.server.credentials();
+  if (!credentials.ok()) return fail(ExitCode::kUnavailable, credentials.status().message());
+  ShardFinder finder(command.server, credentials.value());
+  const auto given = connect_to(command.server);
+  if (command.node != 0 && given.ok() && !members_of_group(*given.value()).empty()) {
+    const Status removed = remove_member(finder, command.node);
     if (!removed.ok()) return not_ordered(removed);
     say("done");
     return ExitCode::kOk;
   }
-  const Result<Credentials> credentials = command.server.credentials();
-  if (!credentials.ok()) return fail(ExitCode::kUnavailable, credentials.status().message());
-  ShardFinder finder(command.server, credentials.value());
-  const auto leader = finder.connect_to_leader();
-  if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
-  RespClient& coordinator = *leader.value();
+  const Result<Survey> survey = finder.ask_leader(Survey::Shape::kCluster);
+  if (!survey.ok()) return fail(ExitCode::kUnavailable, survey.status().message());
   if (!command.plan) {
     const std::string verb = command.forget ? "FORGET" : "LEAVE";
-    const Status ordered = command.node == 0
-                               ? spread(coordinator)
-                               : order(coordinator, {"NODE", verb, std::to_string(command.node)});
+    const Status ordered = command.node == 0 ? spread(survey.value())
+                                             : order(*survey.value().leader,
+                                                     {"NODE", verb, std::to_string(command.node)});
     if (!ordered.ok()) return not_ordered(ordered);
   }
   if (command.node == 0) pause_ms(kReportsMs);

@@ -60,11 +60,10 @@ Status try_as_replica(RespClient& redis, const RespClient& ours) {
   RespClient replica(credentials);
   Status status = replica.connect(ours.address());
   if (status.ok()) status = replica.ask_ok({"PING"}).status();
-  const auto says = [&status](std::string_view word) {
-    return status.message().find(word) != std::string::npos;
-  };
-  if (status.ok() || says("NOPERM")) return {};  // A replica needs no right to PING.
-  if (is_plain && says("TLS")) {
+  if (status.ok() || has_refusal(status, "NOPERM")) return {};  // A replica needs no right to PING.
+  // The tool's own connection shows whether this port speaks TLS.
+  if (is_plain && ours.credentials().tls != nullptr && !has_refusal(status, "WRONGPASS") &&
+      !has_refusal(status, "NOAUTH")) {
     return Status::unavailable("this server takes only TLS. Set tls-replication yes");
   }
   return Status::unavailable(
@@ -159,8 +158,7 @@ Status Sentinels::check_successor(RespClient& ours) {
   const Result<RespValue> about = ours.ask_ok({"INFO"});
   if (!about.ok()) return about.status();
   const std::string_view run_id = info_field(about.value().text, "run_id");
-  uint32_t priority = 0;
-  (void)parse_number(info_field(about.value().text, "slave_priority"), &priority);
+  const auto priority = static_cast<uint32_t>(info_figure(about.value().text, "slave_priority"));
   if (priority == 0) {
     return Status::unavailable(
         "they never promote a server with priority 0. Run CONFIG SET replica-priority 1 here");

@@ -155,7 +155,7 @@ Result<SharedState> ask_shared(RespClient& server) {
   if (!answer.ok()) return Status::unavailable(answer.status().message());
   const RespValue& list = answer.value();
   if (list.text.starts_with("ERR unknown command")) return Status::not_found(list.text);
-  if (list.text.starts_with("NOPERM")) return Status::invalid(list.text);
+  if (has_error_code(list.text, {"NOPERM"})) return Status::invalid(list.text);
   if (list.error()) return Status::unavailable(list.text);
   SharedState state;
   state.revision = static_cast<uint64_t>(list.field("revision").number);

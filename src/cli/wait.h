@@ -89,6 +89,11 @@ int request_limit_s(int longest_s, int timeout_s);
 // Sleeps for a time that is known in advance, as for a rate limit. A signal ends it early.
 void pause_ms(int64_t ms);
 
+// Whether a server has denied the request with this error code, whatever context stands before it.
+inline bool has_refusal(const Status& status, const std::string& code) {
+  return status.code() == Code::kDenied && (": " + status.message()).contains(": " + code + " ");
+}
+
 // Puts "CONTEXT: " before the message of an error, and keeps its code.
 inline Status with_context(std::string_view context, const Status& status) {
   if (status.ok()) return status;

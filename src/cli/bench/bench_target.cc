@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "base/text/parse_number.h"
 #include "cli/shard_finder.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
@@ -14,13 +13,6 @@
 
 namespace holdfast {
 namespace {
-
-// A field that is missing counts as 0.
-uint64_t bench_figure(std::string_view info, std::string_view name) {
-  uint64_t number = 0;
-  (void)parse_number(info_field(info, name), &number);
-  return number;
-}
 
 bool is_gateway_info(std::string_view info) {
   return info_field(info, "holdfast_role") == "gateway";
@@ -40,10 +32,10 @@ Result<std::string> ask_bench_info(RespClient& server) {
 Status check_bench_room(std::string_view info, uint64_t more_bytes) {
   // Overwriting at full speed can take most of a gigabyte before the disk's space is used again.
   constexpr uint64_t kDiskReserve = 1 << 30;
-  const uint64_t limit = bench_figure(info, "maxmemory");
-  const uint64_t memory = limit != 0 ? limit : bench_figure(info, "total_system_memory");
-  uint64_t used = bench_figure(info, "used_memory");
-  if (limit != 0) used -= std::min(used, bench_figure(info, "mem_not_counted_for_evict"));
+  const uint64_t limit = info_figure(info, "maxmemory");
+  const uint64_t memory = limit != 0 ? limit : info_figure(info, "total_system_memory");
+  uint64_t used = info_figure(info, "used_memory");
+  if (limit != 0) used -= std::min(used, info_figure(info, "mem_not_counted_for_evict"));
   // A cluster's node begins to evict at 15/16 of its limit.
   if (memory != 0 && used + more_bytes > memory - memory / 8) {
     const bool evicts = limit != 0 && info_field(info, "maxmemory_policy") != "noeviction";
@@ -56,7 +48,7 @@ Status check_bench_room(std::string_view info, uint64_t more_bytes) {
                     evicts ? "other keys could be evicted" : "memory could get full",
                     limit != 0 ? "raise the limit" : "free some memory")};
   }
-  const uint64_t free = bench_figure(info, "disk_free_bytes");
+  const uint64_t free = info_figure(info, "disk_free_bytes");
   if (!info_field(info, "disk_free_bytes").empty() && free < kDiskReserve + 2 * more_bytes) {
     return {Code::kNoSpace,
             fmt::format("its disk has {} free, and the load needs {}; free some space",
@@ -109,11 +101,10 @@ Status BenchTarget::check_room(uint64_t more_bytes) {
 
 Result<BenchTarget::Node> BenchTarget::visit(const Address& address,
                                              const Credentials& credentials) {
-  auto client = std::make_unique<RespClient>(credentials);
-  const Status connected = client->connect(address);
-  Result<std::string> info = connected.ok() ? ask_bench_info(*client) : connected;
+  auto client = connect_to(address, credentials);
+  Result<std::string> info = client.ok() ? ask_bench_info(*client.value()) : client.status();
   if (!info.ok()) return info.status();
-  return Node{std::move(client), std::move(info.value())};
+  return Node{std::move(client.value()), std::move(info.value())};
 }
 
 // A gateway's INFO names the primaries even to a user who may not list the shards.
@@ -124,14 +115,10 @@ Result<std::vector<Address>> BenchTarget::primaries_of(const Node& first) {
     if (found.status().code() != Code::kDenied) return found;
     return Status::denied("this user may not list the cluster's nodes; give it +cluster|slots");
   }
-  constexpr size_t kLabel = std::string_view("address=").size();
-  std::vector<Address> primaries;
-  for (const std::string& row : info_list(first.info, "gateway_node")) {
-    Result<Address> node = Address::parse(row.substr(0, row.find(',')).erase(0, kLabel));
-    if (!node.ok()) return node.status();
+  std::vector<Address> primaries = nodes_behind(first.info);
+  for (Address& node : primaries) {
     // The gateway means its own machine by that, as in a server of several processes.
-    if (node.value().is_loopback() && !at.is_loopback()) node.value().host = at.host;
-    primaries.push_back(node.value());
+    if (node.is_loopback() && !at.is_loopback()) node.host = at.host;
   }
   if (!primaries.empty() && info_field(first.info, "gateway_all_slots") != "0") return primaries;
   return Status::unavailable("some keys have no primary now; see 'holdfast status'");
@@ -152,10 +139,8 @@ void BenchTarget::add_replicas() {
   if (info_field(nodes_.front().info, "holdfast_role") == "storage") {
     others = nodes_of_slots(primary, SlotNodes::kAll);
     if (others.empty()) notes_.emplace_back("Without CLUSTER SLOTS, only primaries were watched.");
-  } else {
-    for (const std::string& member : members_of_group(primary)) {
-      if (const Result<Address> at = Address::parse(member); at.ok()) others.push_back(at.value());
-    }
+  } else if (const Result<Survey> group = glance_at(primary); group.ok()) {
+    others = group.value().servers;
   }
   for (const Address& other : others) {
     if (std::ranges::count(nodes(), other.to_string(), &Address::to_string) > 0) continue;
@@ -170,7 +155,7 @@ void BenchTarget::add_replicas() {
 
 Status BenchTarget::choose_entrances(size_t primaries) {
   for (const Node& node : nodes_) {
-    const auto port = static_cast<uint16_t>(bench_figure(node.info, "gateway_port"));
+    const auto port = static_cast<uint16_t>(info_figure(node.info, "gateway_port"));
     if (port == 0 || nodes_.size() == 1) continue;
     entrances_.push_back(Address::tcp(node.client->address().host, port));
   }

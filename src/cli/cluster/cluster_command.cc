@@ -1,8 +1,7 @@
 // `holdfast cluster`: see tools.h.
 //
 // Besides a directory for each node, DIR has the file "cluster" with the layout, and the file
-// "settings" with a line for each --set. Nodes may be of released versions, so they are asked only
-// what all of those know.
+// "settings" with a line for each --set.
 
 #include <fmt/ranges.h>
 
@@ -10,12 +9,14 @@
 #include <cerrno>
 #include <csignal>
 #include <filesystem>
+#include <ranges>
 #include <utility>
 
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "cli/client/cli_connection.h"
 #include "cli/cluster/local_processes.h"
+#include "cli/shard_finder.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "cli/wait.h"
@@ -65,9 +66,11 @@ class LocalCluster {
   void tell_redis_cli() const;
   void tell_ready() const;
 
+  Credentials login() const;
+  Address address_of(LocalNode node) const { return Address::tcp("127.0.0.1", layout_.port(node)); }
   // Follows redirections. A failure becomes an error reply.
   RespValue ask(LocalNode node, const std::vector<std::string>& words) const;
-  RespValue ask_coordinators(const std::vector<std::string>& words) const;
+  Result<Survey> ask_leader() const;
   // Each of these checks says what is still missing.
   Status answers(LocalNode node, const std::string& key = "ready") const;
   Status knows_all_slots(LocalNode node) const;
@@ -85,27 +88,30 @@ class LocalCluster {
   LocalLayout layout_;
 };
 
-RespValue LocalCluster::ask(LocalNode node, const std::vector<std::string>& words) const {
-  constexpr int kSeconds = 2;
+Credentials LocalCluster::login() const {
   Credentials login;
   login.password = password();
   for (const char* variable : {"REDISCLI_AUTH", "HOLDFAST_PASSWORD"}) {
     if (const char* password = std::getenv(variable)) login.password = password;
   }
-  CliConnection connection({.address = Address::tcp("127.0.0.1", layout_.port(node)),
-                            .credentials = login,
-                            .reply_seconds = kSeconds});
+  return login;
+}
+
+RespValue LocalCluster::ask(LocalNode node, const std::vector<std::string>& words) const {
+  constexpr int kSeconds = 2;
+  CliConnection connection(
+      {.address = address_of(node), .credentials = login(), .reply_seconds = kSeconds});
   Result<RespValue> reply = connection.ask(words);
   return reply.ok() ? std::move(reply.value()) : RespValue{'-', reply.status().message(), 0, {}};
 }
 
-RespValue LocalCluster::ask_coordinators(const std::vector<std::string>& words) const {
-  RespValue reply;
-  for (const LocalNode node : layout_.nodes(LocalNode::kCoordinator)) {
-    reply = ask(node, words);
-    if (!reply.error()) break;
-  }
-  return reply;
+Result<Survey> LocalCluster::ask_leader() const {
+  ShardFinder finder(address_of({LocalNode::kCoordinator, 1}), login());
+  for (const LocalNode node : layout_.nodes(LocalNode::kCoordinator))
+    finder.add_server(address_of(node));
+  Result<Survey> survey = finder.ask_leader(Survey::Shape::kCluster);
+  // A node that is starting may not know the password yet.
+  return survey.ok() ? std::move(survey) : Status::unavailable(survey.status().message());
 }
 
 Status LocalCluster::answers(LocalNode node, const std::string& key) const {
@@ -139,9 +145,13 @@ Status LocalCluster::is_working(LocalNode node) const {
 Status LocalCluster::can_stop(LocalNode node) const {
   if (node.kind == LocalNode::kGateway) return {};
   if (node.kind == LocalNode::kStorage && layout_.coordinators > 0) {
-    const RespValue reply = ask_coordinators({"NODE", "CAN-STOP", std::to_string(node.number())});
-    if (reply.field("can_stop").text == "yes") return {};
-    return Status::unavailable(reply.error() ? reply.text : reply.field("reason").text);
+    const Result<Survey> survey = ask_leader();
+    if (!survey.ok()) return survey.status();
+    const auto reply =
+        survey.value().leader->ask_ok({"NODE", "CAN-STOP", std::to_string(node.number())});
+    if (reply.ok() && reply.value().field("can_stop").text == "yes") return {};
+    return Status::unavailable(reply.ok() ? reply.value().field("reason").text
+                                          : reply.status().message());
   }
   for (const LocalNode other : layout_.nodes(node.kind)) {
     if (other == node) continue;
@@ -346,16 +356,16 @@ Status LocalCluster::status() const {
     }
     say("{}  {}127.0.0.1:{}  {}", node.name(), number, layout_.port(node), state);
   }
-  const RespValue views = ask_coordinators({"VIEW", "LIST"});
-  if (views.error()) say("the coordinators have no leader");
-  for (const RespValue& view : views.field("views").elements) {
-    std::vector<int64_t> members;
-    for (const RespValue& member : view.field("members").elements) {
-      members.push_back(member.field("node").number);
-    }
-    say("shard {}  slots {}  epoch {}  {}  primary {}  members {}", view.field("shard").number,
-        view.field("slots").text, view.field("epoch").number, view.field("phase").text,
-        view.field("primary").number, fmt::join(members, " "));
+  if (layout_.coordinators == 0) return {};
+  const Result<Survey> survey = ask_leader();
+  if (!survey.ok()) {
+    say("the coordinators have no leader");
+    return {};
+  }
+  for (const ClusterStatus::Shard& shard : survey.value().all.shards) {
+    say("shard {}  slots {}  epoch {}  {}  primary {}  members {}", shard.id, shard.slots,
+        shard.epoch, shard.phase, shard.primary,
+        fmt::join(shard.copies | std::views::transform(&ClusterStatus::Copy::node), " "));
   }
   return {};
 }
@@ -389,12 +399,11 @@ Status LocalCluster::grow() {
   for (; more > 0; --more) {
     const LocalNode node{LocalNode::kStorage, ++layout_.storage};
     const auto is_listed = [&] {
-      const RespValue list = ask_coordinators({"NODE", "LIST"});
-      const auto is_it = [node](const RespValue& one) {
-        return one.field("node").number == node.number();
-      };
-      if (std::ranges::any_of(list.elements, is_it)) return Status();
-      return Status::unavailable(list.error() ? list.text : "NODE LIST lacks it");
+      const Result<Survey> survey = ask_leader();
+      if (!survey.ok()) return survey.status();
+      const bool lists =
+          std::ranges::contains(survey.value().all.nodes, node.number(), &NodeStatus::id);
+      return lists ? Status() : Status::unavailable("NODE LIST lacks it");
     };
     Status status = save_layout();
     if (status.ok()) status = start_node(node);

@@ -85,14 +85,13 @@ uint64_t LocalLayout::memory_of(LocalNode node, uint64_t memory) const {
   return node.kind == LocalNode::kStorage ? share * kSharesOfStorage : share;
 }
 
-std::string LocalLayout::configuration(LocalNode node, const std::string& data_dir, uint64_t memory,
-                                       const Knows& knows) const {
+std::string LocalLayout::configuration(LocalNode node, const std::string& data_dir) const {
   constexpr int kBuiltInGatewayOffset = 30;
   const bool coordinator = node.kind == LocalNode::kCoordinator;
   const bool gateway = node.kind == LocalNode::kGateway, stores = node.kind == LocalNode::kStorage;
   std::string out(kWrittenAtEachStart);
   const auto add_port = [&](std::string_view section, int number) {
-    if (knows(section, "port")) out += fmt::format("{}:\n  port: {}\n", section, number);
+    out += fmt::format("{}:\n  port: {}\n", section, number);
   };
   const auto add_members = [&](LocalNode::Kind kind) {
     for (const LocalNode each : nodes(kind)) {
@@ -106,9 +105,6 @@ std::string LocalLayout::configuration(LocalNode node, const std::string& data_d
   out += fmt::format("resp:\n  port: {}\ndata:\n  dir: ", port(node));
   append_json_string(out, data_dir);
   out += '\n';
-  if (!coordinator && knows("memory", "available")) {
-    out += fmt::format("memory:\n  available: {}mb\n", memory_of(node, memory) >> 20);
-  }
   add_port("http", port(node) + kHttpOffset);
   if (gateway) {
     if (has_nbd) add_port("nbd", port(node) + kNbdOffset);
@@ -118,13 +114,13 @@ std::string LocalLayout::configuration(LocalNode node, const std::string& data_d
   }
   const int gateway_port = stores ? base + kBuiltInGatewayOffset + node.index : port(node);
   if (stores) add_port("gateway", gateway_port);
-  if (!coordinator && has_sentinels && knows("sentinel", "port")) {
+  if (!coordinator && has_sentinels) {
     out += fmt::format("gateway.read_port: {}\nsentinel.port: {}\n", gateway_port + kReadOffset,
                        gateway_port + kSentinelOffset);
   }
   out += fmt::format("cluster:\n  node: {}\n", node.number());
   // All stores are in one directory with this file, so no disk can be missing.
-  if (!gateway && knows("cluster", "founding")) out += "  founding: auto\n";
+  if (!gateway) out += "  founding: auto\n";
   if (coordinators > 0) {
     out += "  coordinators:\n";
     add_members(LocalNode::kCoordinator);

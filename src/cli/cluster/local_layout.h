@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,11 +46,8 @@ struct LocalLayout {
   uint16_t port(LocalNode node) const;
   // The node's share of so much memory for all nodes.
   uint64_t memory_of(LocalNode node, uint64_t memory) const;
-  // Tells whether the program knows the option SECTION.NAME.
-  using Knows = std::function<bool(std::string_view section, std::string_view name)>;
-  // The node's YAML. `memory` is that of all nodes together.
-  std::string configuration(LocalNode node, const std::string& data_dir, uint64_t memory,
-                            const Knows& knows) const;
+  // The node's YAML.
+  std::string configuration(LocalNode node, const std::string& data_dir) const;
 };
 
 }  // namespace holdfast

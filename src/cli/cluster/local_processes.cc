@@ -5,28 +5,30 @@
 #include <fmt/format.h>
 #include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <sstream>
 
 #include "base/process.h"
 #include "base/text/parse_number.h"
-#include "base/text/plain_text.h"
 #include "cli/wait.h"
-#include "node/temporary_directory.h"
 
 namespace holdfast {
 namespace {
 
-// Starts a program in a session of its own, and appends all that it prints to a file.
-Result<pid_t> spawn_detached(std::vector<std::string> words, const std::string& output) {
-  std::vector<char*> argv;
+// Starts a program in a session of its own, and appends all that it prints to a file. Its
+// environment also has `variable`, unless that is empty.
+Result<pid_t> spawn_detached(std::vector<std::string> words, std::string variable,
+                             const std::string& output) {
+  std::vector<char*> argv, envp;
+  for (char** each = environ; *each != nullptr; ++each) envp.push_back(*each);
+  if (!variable.empty()) envp.push_back(variable.data());
+  envp.push_back(nullptr);
   for (std::string& word : words) argv.push_back(word.data());
   argv.push_back(nullptr);
   posix_spawn_file_actions_t files;
@@ -39,7 +41,7 @@ Result<pid_t> spawn_detached(std::vector<std::string> words, const std::string& 
   ::posix_spawnattr_init(&attributes);
   ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
   pid_t pid = 0;
-  const int error = ::posix_spawn(&pid, argv[0], &files, &attributes, argv.data(), environ);
+  const int error = ::posix_spawn(&pid, argv[0], &files, &attributes, argv.data(), envp.data());
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&files);
   if (error != 0) return Status::from_errno("start " + words[0], error);
@@ -74,48 +76,25 @@ std::string LocalProcesses::file(LocalNode node, const char* name) const {
   return fmt::format("{}/{}/{}", directory_, node.name(), name);
 }
 
-// A rolling upgrade begins with a released program, which refuses options that it does not know.
-Status LocalProcesses::read_reference() {
-  if (program_.empty() || !reference_.empty()) return {};
-  TemporaryDirectory scratch;
-  if (const Status created = scratch.create(); !created.ok()) return created;
-  const std::string path = scratch.path() + "/reference";
-  const Result<pid_t> child = spawn_detached({program_, "reference"}, path);
-  if (!child.ok()) return child.status();
-  const Status ended = Wait("the options of " + program_, {.max_pause_ms = 100}).until([&] {
-    if (::waitpid(child.value(), nullptr, WNOHANG) != 0) return Status();
-    return Status::unavailable("its command 'reference' has not ended");
-  });
-  if (!ended.ok()) ::kill(-child.value(), SIGKILL);  // It leads a process group.
-  if (ended.ok()) reference_ = text_of_file(path);
-  return ended;
-}
-
-bool LocalProcesses::knows(std::string_view section, std::string_view name) const {
-  if (program_.empty()) return true;
-  bool inside = false;
-  for (const std::string_view line : lines_of(reference_)) {
-    if (!line.empty() && line[0] >= 'a') inside = line == std::string(section) + ":";
-    if (inside && line.starts_with(fmt::format("  {}:", name))) return true;
-  }
-  return false;
-}
-
 Status LocalProcesses::start(LocalNode node, const LocalLayout& layout,
                              const std::vector<std::string>& settings) {
-  if (const Status read = read_reference(); !read.ok()) return read;
   std::error_code ignored;  // writing the configuration reports it
   std::filesystem::create_directories(file(node, ""), ignored);
-  const std::string yaml =
-      layout.configuration(node, file(node, "data"), process_facts().usable_memory_bytes,
-                           std::bind_front(&LocalProcesses::knows, this));
-  const Status written = write_text_file(file(node, "node.yaml"), yaml);
+  const Status written =
+      write_text_file(file(node, "node.yaml"), layout.configuration(node, file(node, "data")));
   if (!written.ok()) return written;
   std::vector<std::string> words = {program_.empty() ? process_facts().executable : program_,
                                     file(node, "node.yaml")};
   for (const std::string& setting : settings) words.insert(words.end(), {"--set", setting});
   const size_t log_bytes = log(node).size();
-  const Result<pid_t> child = spawn_detached(std::move(words), file(node, "log"));
+  // The program may be 0.3.0, which would refuse this option in its file, but ignores a variable.
+  std::string memory;
+  if (node.kind != LocalNode::kCoordinator && std::getenv("HOLDFAST_MEMORY_AVAILABLE") == nullptr) {
+    memory = fmt::format("HOLDFAST_MEMORY_AVAILABLE={}mb",
+                         layout.memory_of(node, process_facts().usable_memory_bytes) >> 20);
+  }
+  const Result<pid_t> child =
+      spawn_detached(std::move(words), std::move(memory), file(node, "log"));
   if (!child.ok()) return child.status();
   started_[node.name()] = {child.value(), log_bytes};
   return write_text_file(file(node, "pid"), fmt::format("{}\n", child.value()));

@@ -43,11 +43,8 @@ class LocalProcesses {
   };
 
   std::string file(LocalNode node, const char* name) const;
-  Status read_reference();
-  bool knows(std::string_view section, std::string_view name) const;
 
   const std::string directory_, program_;
-  std::string reference_;  // the options of `program_`, once it has been asked
   std::map<std::string, Started> started_;
 };
 

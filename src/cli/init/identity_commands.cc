@@ -70,10 +70,6 @@ ExitCode run_found(const FoundCommand& command) {
   };
   const Result<RespValue> reply =
       Wait("the first nodes", {.seconds = command.seconds}).until(order);
-  if (reply.status().message().find("unknown subcommand") != std::string::npos) {
-    say("The node runs a release before 0.3.0, which needs no order to begin.");
-    return ExitCode::kOk;
-  }
   if (!reply.ok()) return fail(ExitCode::kUnhealthy, reply.status().message());
   say("{}", reply.value().number == 0 ? "The node belongs to a deployment already."
                                       : "The node belongs to a deployment now.");

@@ -51,6 +51,8 @@ class Replacement {
   Status forget_old();
   Status finish();
   Status await(const std::string& what, const Step& step) const;
+  // Each attempt of the step follows a new survey.
+  Status await_change(const std::string& what, const Step& step) const;
   bool is_rebuilt() const { return old_ == new_; }
 
   const ReplaceCommand& command_;
@@ -72,9 +74,16 @@ Status Replacement::await(const std::string& what, const Step& step) const {
   std::string reason;
   return wait.until([&] {
     Status status = step();
-    if (status.ok() || status.message().find("NOPERM") != std::string::npos) return status;
+    if (status.ok() || has_refusal(status, "NOPERM")) return status;
     if (std::exchange(reason, status.message()) != status.message()) wait.extend();
     return Status::unavailable(reason);
+  });
+}
+
+Status Replacement::await_change(const std::string& what, const Step& step) const {
+  return await(what, [&] {
+    const Status seen = live_.look();
+    return seen.ok() ? step() : seen;
   });
 }
 
@@ -184,7 +193,7 @@ Status Replacement::await_new() {
 
 Status Replacement::swap_members() {
   const auto drop = [this] {
-    Status left = await(old_.host + " to leave", [this] { return live_.drop_member(old_); });
+    Status left = await_change(old_.host + " to leave", [this] { return live_.drop_member(old_); });
     if (left.ok()) say("{} has left the group.", old_.host);
     return left;
   };
@@ -192,8 +201,8 @@ Status Replacement::swap_members() {
       all_.sites.size() == GroupMember::kMost && !site_at(all_.sites, old_.host);
   Status status = leaves_first ? drop() : Status();
   if (!status.ok()) return status;
-  status = await(new_.host + " to get the data",
-                 [this] { return live_.add_member(new_, all_.members(), old_); });
+  status = await_change(new_.host + " to get the data",
+                        [this] { return live_.add_member(new_, all_.members(), old_); });
   if (!status.ok()) return status;
   say("{} has the data, and a vote.", new_.host);
   return leaves_first || is_rebuilt() ? Status() : drop();
@@ -202,7 +211,7 @@ Status Replacement::swap_members() {
 Status Replacement::swap_nodes() {
   Status status;
   const auto step = [&](const std::string& what, const Step& attempt) {
-    if (status.ok()) status = await(what, attempt);
+    if (status.ok()) status = await_change(what, attempt);
   };
   const auto has_copies = [this] { return live_.has_copies(new_); };
   if (const std::optional<GroupMember> coordinator = coordinator_at(all_, new_.host)) {
@@ -236,7 +245,7 @@ Status Replacement::save_lists() {
     Status saved = has_own ? setup_.update_lists(site) : setup_.add(site, std::nullopt);
     if (!saved.ok()) return saved;
   }
-  return await("the other machines", [this] { return live_.save_lists(all_, &absent_); });
+  return await_change("the other machines", [this] { return live_.save_lists(all_, &absent_); });
 }
 
 // The operator stops the old machine, because clients may still use its gateway.
@@ -257,15 +266,10 @@ Status Replacement::await_stop() {
 
 // A node that is merely forgotten would join as a new one if its machine were switched on again.
 Status Replacement::forget_old() {
-  std::string refusal;
-  Status retired =
-      await(old_.host + " to be retired", [&] { return live_.retire_node(old_, &refusal); });
+  const Status retired =
+      await(old_.host + " to be retired", [this] { return live_.retire_node(old_); });
   if (!retired.ok()) return retired;
-  if (!refusal.empty()) {
-    remark("{} will get data if it starts again, unless you mend this and repeat the command: {}",
-           old_.host, refusal);
-  }
-  return await(old_.host + " to be forgotten", [this] { return live_.forget_node(old_); });
+  return await_change(old_.host + " to be forgotten", [this] { return live_.forget_node(old_); });
 }
 
 Status Replacement::finish() {
@@ -294,8 +298,8 @@ Status Replacement::finish() {
 Status Replacement::run(const std::string& old_host, const std::string& new_host) {
   constexpr int kSurveySeconds = 15;
   const Wait::Terms terms{.seconds = std::min(command_.seconds, kSurveySeconds)};
-  Status status =
-      Wait("the machines to answer", terms).until([&] { return live_.survey(old_host, &all_); });
+  Status status = Wait("the machines to answer", terms).until([this] { return live_.look(); });
+  if (status.ok()) status = live_.list_machines(old_host, &all_);
   if (status.code() == Code::kUnavailable) {
     return Status::unavailable(status.message() + ". Name a running machine with --host; if most " +
                                "are lost, see docs/RECOVERY.md, \"A majority\"");

@@ -6,10 +6,9 @@
 #include <sstream>
 
 #include "base/assert.h"
-#include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
-#include "cli/shard_finder.h"
 #include "cli/shared_copy.h"
+#include "cli/survey/survey.h"
 #include "cli/wait.h"
 #include "node/dashboard/steps.h"
 #include "node/info_reply.h"
@@ -17,7 +16,7 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kSurveyorName = "holdfast-rotate";  // of this tool's own connections
+constexpr const char* kSurveyorName = "holdfast-rotate";  // of this tool's own connections
 
 Status save_password(RespClient& client, const std::string& password) {
   const Result<RespValue> dir = client.ask_ok({"CONFIG", "GET", "data.dir"});
@@ -52,41 +51,24 @@ void LoginSurvey::take_report(Process process, std::string_view report) {
   processes.push_back(std::move(process));
 }
 
-// Unlike CLIENT SETNAME, HELLO is allowed to every user.
 Result<std::unique_ptr<RespClient>> LoginSurveyor::connect(const Address& address) const {
-  auto client = std::make_unique<RespClient>(credentials_);
-  Status status = client->connect(address);
-  if (status.ok()) {
-    const Result<RespValue> named =
-        client->ask({"HELLO", "2", "SETNAME", std::string(kSurveyorName)});
-    status = named.ok() ? named.value().status() : named.status();
-  }
-  if (!status.ok()) return status;
-  return client;
+  return connect_to(address, credentials_, kSurveyorName);
 }
 
 Status LoginSurveyor::find(const Address& first) {
-  const auto connected = connect(first);
-  if (!connected.ok()) return connected.status();
-  RespClient& client = *connected.value();
-  const std::vector<Address> coordinators = coordinators_of(client);
-  std::vector<std::string> nodes;
-  if (coordinators.empty()) {
-    nodes = members_of_group(client);
-    if (nodes.size() <= 1) nodes = {first.to_string()};
-  } else {
-    const Result<RespValue> listed = client.ask_ok({"NODE", "LIST"});
-    if (!listed.ok()) return listed.status();
-    for (const RespValue& node : listed.value().elements)
-      nodes.push_back(node.field("address").text);
-  }
-  std::ranges::sort(nodes);  // A node that was rebuilt is listed twice for a while.
-  nodes.erase(std::ranges::unique(nodes).begin(), nodes.end());
+  const Result<Survey> found =
+      take_survey(first, credentials_, Survey::Depth::kWhole, kSurveyorName);
+  if (!found.ok()) return found.status();
+  const Survey& survey = found.value();
+  if (survey.shape == Survey::Shape::kCluster && survey.all.more->kind.empty())
+    return survey.obstacle;
   servers_.clear();
-  for (const std::string& node : nodes) {
-    if (const Result<Address> at = Address::parse(node); at.ok()) servers_.push_back({at.value()});
+  for (const Address& at : survey.servers.size() > 1 ? survey.servers : std::vector{first}) {
+    servers_.push_back({at, std::ranges::contains(survey.all.more->coordinators, at.to_string(),
+                                                  &NodeStatus::address)});
   }
-  for (const Address& coordinator : coordinators) servers_.push_back({coordinator, true});
+  std::ranges::sort(servers_, {},
+                    [](const Server& each) { return std::pair(each.coordinates, each.name()); });
   return {};
 }
 
@@ -100,20 +82,14 @@ std::vector<std::string> LoginSurveyor::hosts() const {
 Status LoginSurveyor::ask_one(const Server& server, RespClient& client, LoginSurvey* into) const {
   const Result<RespValue> reports = client.ask({"SHARE", "LOGINS", user_});
   if (!reports.ok()) return reports.status();
-  if (reports.value().text.starts_with("ERR unknown")) {
-    return Status::invalid(
-        "it has an older version: upgrade it, and run 'holdfast upgrade finish'");
-  }
   if (reports.value().error()) return reports.value().status();
   const Result<SharedState> shared = ask_shared(client);
   if (!shared.ok()) return shared.status();
-  const Result<RespValue> info = client.ask_ok({"INFO", "persistence"});
+  const Result<RespValue> info = client.ask_ok({"INFO", "server", "persistence"});
   if (!info.ok()) return info.status();
 
   if (shared.value().revision > into->shared.revision) into->shared = shared.value();
-  uint32_t format = 0;
-  (void)parse_number(info_field(info.value().text, "store_format"), &format);
-  into->format = std::max(into->format, format);
+  if (info_field(info.value().text, "holdfast_version") == "0.3.0") into->has_older_node = true;
   if (info_field(info.value().text, "engine") == "mem") into->keeps_nothing = true;
   for (const RespValue& report : reports.value().elements) {
     if (report.elements.size() != 2) return Status::invalid("its report makes no sense");

@@ -28,9 +28,9 @@ struct LoginSurvey {
     int64_t ended_ms = 0;  // ago
   };
 
-  SharedState shared;          // the newest that any process has
-  uint32_t format = 0;         // the highest StoreFormat; 0 if only a gateway was asked
-  bool keeps_nothing = false;  // Its engine is mem.
+  SharedState shared;           // the newest that any process has
+  bool has_older_node = false;  // 0.3.0 lacks SHARE ACL ROTATE.
+  bool keeps_nothing = false;   // Its engine is mem.
   std::vector<Process> processes;
   std::vector<std::string> down;  // the names of those that cannot be reached
   std::vector<Use> open, ended;   // Of the ended ones, the latest comes first.

@@ -9,7 +9,6 @@
 #include <filesystem>
 #include <set>
 
-#include "base/store_format.h"
 #include "base/text/shell_word.h"
 #include "cli/backup/moment.h"
 #include "cli/init/setup_folder.h"
@@ -145,16 +144,12 @@ Status Rotation::log_in() {
 
 Status Rotation::learn_passwords() {
   Result<LoginSurvey> survey = Wait("the nodes", {}).until([this] { return surveyor_.ask(); });
-  if (survey.status().code() == Code::kDenied &&
-      survey.status().message().find("WRONGPASS") != std::string::npos) {
+  if (has_refusal(survey.status(), "WRONGPASS")) {
     return Status::invalid(survey.status().message() +
                            "; if its file has another password, stop it and run this again");
   }
   if (!survey.ok()) return survey.status();
   survey_ = std::move(survey.value());
-  if (survey_.format != 0 && survey_.format < static_cast<uint32_t>(StoreFormat::kOf03)) {
-    return Status::invalid("older releases cannot revoke: run 'holdfast upgrade finish' first");
-  }
   const Surveyed& node = *std::ranges::find_if(survey_.processes, &Surveyed::is_node);
   const auto shared = survey_.shared.users.find(user_);
   const bool is_shared = shared != survey_.shared.users.end();
@@ -278,8 +273,9 @@ Status Rotation::set_password(const std::string& password) {
   const Status changed = Wait("the primary", {}).until([&] {
     return surveyor_.change({"SHARE", "ACL", "ROTATE", user_, hash});
   });
-  if (changed.message().contains("ERR syntax error")) {
-    return Status::invalid("the primary has an older release: upgrade it, or use its own holdfast");
+  if (changed.code() == Code::kInvalid && survey_.has_older_node) {
+    return Status::invalid(changed.message() +
+                           "; upgrade the nodes of 0.3.0, or use their holdfast");
   }
   if (!changed.ok()) return changed;
   std::erase(hashes_, hash);

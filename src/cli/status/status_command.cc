@@ -14,17 +14,15 @@
 #include "base/text/json_writer.h"
 #include "base/text/parse_number.h"
 #include "base/text/shell_word.h"
-#include "cli/shard_finder.h"
-#include "cli/status/cluster_survey.h"
-#include "cli/status/group_status.h"
+#include "cli/known_servers.h"
 #include "cli/status/this_machine.h"
+#include "cli/survey/node_health.h"
 #include "cli/tool_output.h"
 #include "cli/upgrade_command.h"
 #include "node/dashboard/verdict.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "resp/protocol/resp_client.h"
-#include "server/metrics/info_sections.h"
 #include "server/metrics/remedies.h"
 
 namespace holdfast {
@@ -44,16 +42,6 @@ bool is_figure(std::string_view name, std::string_view value) {
          (point == 1 || value[0] != '0');
 }
 
-// Connects to the node to which a gateway forwards, if `info` is a gateway's. A single server's
-// gateway reports store_format itself, so the password need not go to a second address.
-bool connect_behind_gateway(std::string_view info, RespClient& node) {
-  constexpr std::string_view kAddress = "address=";
-  const std::string_view row = info_field(info, "gateway_node0");
-  if (!row.starts_with(kAddress) || !info_field(info, "store_format").empty()) return false;
-  const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
-  return at.ok() && node.connect(at.value()).ok();
-}
-
 // Empty unless the server replicates another one by REPLICAOF.
 std::string source_line(std::string_view info) {
   if (info_field(info, "master_sync_left_out").empty()) return {};
@@ -65,137 +53,45 @@ std::string source_line(std::string_view info) {
       lag.empty() || lag == "-1" ? "unknown" : lag, copies ? ", a full copy is under way" : "");
 }
 
-// Empty if the server does not tell.
-std::string told_setting(RespClient& server, const std::string& name) {
-  const Result<RespValue> told = server.ask_ok({"CONFIG", "GET", name});
-  return told.ok() ? told.value().field(name).text : "";
-}
-
 // All that `status` has learned.
-struct Survey {
-  std::string asked, info;  // a server's address, and its INFO
-  ClusterStatus all = {};   // always has `more`
-  std::optional<GroupStatus> group = {};
+struct Diagnosis {
+  Survey survey;
+  std::string asked, info;        // a server's address, and its INFO
+  std::string primary_info = {};  // of a group
   Reach reach = {};
-
-  bool is_cluster() const { return all.more->kind == "cluster"; }
 };
 
-void survey_single(Survey* survey) {
-  ClusterStatus& all = survey->all;
-  all.more->kind = "server";
-  all.nodes = {{0, "up", survey->asked}};
-  (void)parse_number(info_field(survey->info, "maxmemory"), &all.nodes[0].memory_limit);
-  all.shards = {{.slots = {}, .phase = "active", .write_quorum = 1, .copies = {{0}}}};
-}
-
-void survey_group(RespClient& client, Survey* survey) {
-  ClusterStatus& all = survey->all;
-  ask_group(client, &all);
-  // A gateway of its own hears only the primary of a group, and the other members may know more.
-  RespClient behind(client.credentials());
-  const bool is_gateway = connect_behind_gateway(survey->info, behind);
-  if (is_gateway && (all.problems.empty() || all.nodes.empty())) {
-    all.releases.clear();
-    all.nodes.clear();
-    ask_group(behind, &all);
-  }
-  if (is_gateway && all.releases.empty()) {
-    const Result<RespValue> own = behind.ask_ok({"INFO"});
-    if (own.ok()) all.releases.push_back(release_in_info("server", own.value().text));
-  }
-  const auto& group = survey->group = ask_group_status(is_gateway ? behind : client);
-  if (!group && all.nodes.empty()) return survey_single(survey);
-  all.more->kind = "group";
-  add_group(group, client.credentials(), &all);
-  // A learner that has all data is no problem to itself or its primary, but has no vote yet.
-  for (size_t i = 0; group && all.problems.empty() && i < group->members.size(); ++i) {
-    const GroupStatus::Row& member = group->members[i];
-    if (member.role == "learner") all.problems.push_back(catching_up(member.node));
-  }
-}
-
-// A member that was taken out while it was down still counts itself in, and misses a primary. If
-// the others have one, and that lacks this member, the survey is taken there instead.
-void look_past_former_member(RespClient& client, Survey* survey) {
-  const ClusterStatus& all = survey->all;
-  if (!survey->group || survey->group->primary != 0 || all.shards.empty()) return;
-  int64_t own = 0;
-  (void)parse_number(told_setting(client, "cluster.node"), &own);
-  const auto row = std::ranges::find(survey->group->members, own, &GroupStatus::Row::node);
-  const auto leader = std::ranges::find(all.nodes, all.shards[0].primary, &ClusterStatus::Node::id);
-  if (row == survey->group->members.end() || leader == all.nodes.end()) return;
-  const Result<Address> at = Address::parse(leader->address);
-  RespClient primary(client.credentials());
-  if (!at.ok() || !primary.connect(at.value()).ok()) return;
-  const std::optional<GroupStatus> group = ask_group_status(primary);
-  if (!group || std::ranges::count(group->members, own, &GroupStatus::Row::node) > 0) return;
-  survey->all = {};
-  survey->all.more.emplace();
-  survey_group(primary, survey);
-  survey->all.problems.push_back(
-      {fmt::format("retired node {}", own),
-       fmt::format("node {} ({}) is no longer a member, but is running again", own,
-                   survey->asked)});
-}
-
-Survey survey_from(RespClient& client, std::string info) {
-  Survey survey{client.address().to_string(), std::move(info)};
-  ClusterStatus& all = survey.all;
-  Result<ClusterStatus> cluster = ask_cluster(client);
-  if (cluster.ok()) {
-    all = std::move(cluster.value());
-    // The cluster does not ask a gateway, nor a node that it refuses or takes for down.
-    for (const Problem& own : info_problems(survey.info)) {
-      const auto tells = [&own](const Problem& each) { return each.text.ends_with(own.text); };
-      if (std::ranges::none_of(all.problems, tells)) all.problems.push_back(own);
-    }
-    (void)parse_number(told_setting(client, "machine.processes"), &all.more->processes);
-  } else {
-    all.more.emplace();
-    all.problems = info_problems(survey.info);
-    if (cluster.status().code() == Code::kNotFound) {
-      survey_group(client, &survey);
-      look_past_former_member(client, &survey);
-    } else {
-      all.problems.push_back(
-          {"silent", "the cluster does not say how it is: " + cluster.status().message()});
-    }
-  }
-  // A node that is starting has not looked for problems yet, and others may be starting too.
-  if (all.problems.empty() && info_field(survey.info, "loading") == "1") {
-    all.problems.push_back({"loading", "this server is still loading its data"});
-  }
-  if (all.notes.empty()) all.notes = info_list(survey.info, "note");
-  if (all.releases.empty()) all.releases.push_back(release_in_info("server", survey.info));
-  add_notices(survey.info, &all);
-  all.more->is_standby = !source_line(survey.info).empty() ||
-                         (survey.group && !source_line(survey.group->primary_info).empty());
-  all.more->wall_ms = RealClock().wall_ms();
-  survey.reach.from_init =
-      all.more->kind != "server" && is_from_init(told_setting(client, "data.dir"));
-  return survey;
-}
-
-Result<Survey> survey_at(const Address& server, const Credentials& credentials) {
-  RespClient client(credentials);
-  const Status connected = client.connect(server);
-  Result<RespValue> info = connected.ok() ? client.ask({"INFO"}) : connected;
+Result<Diagnosis> diagnose_at(const Address& server, const Credentials& credentials) {
+  const auto client = connect_to(server, credentials);
+  const Result<RespValue> info = client.ok() ? client.value()->ask({"INFO"}) : client.status();
   if (!info.ok()) return info.status();
-  if (info.value().error()) return Status(Code::kDenied, info.value().text);
-  return survey_from(client, std::move(info.value().text));
+  if (info.value().error()) return Status::denied(info.value().text);
+  Result<Survey> survey = take_survey(server, credentials, Survey::Depth::kWhole);
+  if (!survey.ok()) return survey.status();
+  Diagnosis found{std::move(survey.value()), server.to_string(), info.value().text};
+  found.primary_info =
+      add_health(found.asked, found.info, health_asker(credentials), &found.survey);
+  MoreStatus& more = *found.survey.all.more;
+  if (more.kind == "cluster") {
+    (void)parse_number(told_setting(*client.value(), "machine.processes"), &more.processes);
+  }
+  more.is_standby = !source_line(found.info).empty() || !source_line(found.primary_info).empty();
+  more.wall_ms = RealClock().wall_ms();
+  found.reach.from_init =
+      more.kind != "server" && is_from_init(told_setting(*client.value(), "data.dir"));
+  return found;
 }
 
 // `machine` is null unless its other nodes may be asked in place of the one here.
-Result<Survey> take_survey(const ServerChoice& server, const ThisMachine* machine) {
+Result<Diagnosis> diagnose(const ServerChoice& server, const ThisMachine* machine) {
   const Result<Credentials> credentials = server.credentials();
   if (!credentials.ok()) return credentials.status();
   KnownServers known(Address::tcp(std::string(without_brackets(server.host)), server.port));
   for (size_t i = 0; machine != nullptr && i < machine->peers().size(); ++i) {
     known.add(Address::tcp(machine->peers()[i].host, machine->peers()[i].resp_port));
   }
-  return known.ask_any<Survey>(
-      [&](const Address& at) { return survey_at(at, credentials.value()); });
+  return known.ask_any<Diagnosis>(
+      [&](const Address& at) { return diagnose_at(at, credentials.value()); });
 }
 
 // When no node answers, the files still say which should.
@@ -241,6 +137,71 @@ std::string advice_lines(const std::string& advice) {
   return advice.empty() ? "" : out + line + "\n";
 }
 
+// Red if it is `bad`, and else green.
+std::string painted(const std::string& text, bool bad, bool colours) {
+  if (!colours) return text;
+  return (bad ? "\033[31m" : "\033[32m") + text + "\033[0m";
+}
+
+std::string or_dash(int64_t number) { return number < 0 ? "-" : std::to_string(number); }
+
+// A line of a group's table. Only the primary knows the figures, which are negative otherwise.
+struct MemberRow {
+  std::string_view role;
+  int64_t behind = -1;  // committed entries that are not on the member's disk
+  int64_t silent_ms = -1;
+
+  MemberRow(const Roster& group, const Roster::Member& member)
+      : role(!member.is_connected           ? "down"
+             : member.node == group.primary ? "primary"
+             : member.votes                 ? "replica"
+                                            : "learner") {
+    if (!group.is_from_primary) return;
+    if (member.durable > 0) behind = std::max<int64_t>(0, group.commit - member.durable);
+    silent_ms = member.silent_ms;
+  }
+};
+
+std::string format_group(const Roster& group) {
+  constexpr std::string_view kRow = "{:>5}  {:<9} {:<22} {:>14} {:>10}\n";
+  std::string out =
+      fmt::format("group     members {}, primary {}\n\n", group.members.size(),
+                  group.primary == 0 ? "none" : "node " + std::to_string(group.primary));
+  out += fmt::format(kRow, "node", "role", "address", "entries behind", "silent ms");
+  for (const Roster::Member& member : group.members) {
+    const MemberRow row(group, member);
+    out += fmt::format(kRow, member.node, row.role, member.address, or_dash(row.behind),
+                       or_dash(row.silent_ms));
+  }
+  return out;
+}
+
+std::string group_json(const Roster& group) {
+  JsonWriter json;
+  const auto figure = [&json](std::string_view name, int64_t number) {
+    if (number < 0) return json.at(name).null();
+    json.field(name, number);
+  };
+  json.object([&] {
+    figure("primary", group.primary == 0 ? -1 : group.primary);
+    json.at("members").list(group.members, [&](const Roster::Member& member) {
+      const MemberRow row(group, member);
+      json.object([&] {
+        json.field("node", member.node);
+        json.field("role", row.role);
+        json.field("address", member.address);
+        figure("behind", row.behind);
+        figure("silent_ms", row.silent_ms);
+      });
+    });
+  });
+  return json.take();
+}
+
+bool has_group_table(const Survey& survey) {
+  return survey.all.more->kind == "group" && !survey.roster.members.empty();
+}
+
 std::string format_verdict(const StatusVerdict& verdict, bool colours) {
   const bool serves = verdict.service == StatusVerdict::Service::kAll;
   std::string out =
@@ -263,7 +224,7 @@ std::string format_verdict(const StatusVerdict& verdict, bool colours) {
 
 // A terminal shows the end of the output, so the last line points back at the causes.
 std::string last_line(const StatusVerdict& verdict, bool colours) {
-  if (verdict.causes.empty()) return format_problems({}, colours);
+  if (verdict.causes.empty()) return painted("all is well", false, colours) + "\n";
   const auto notices = std::ranges::count(verdict.causes, true, &Cause::is_notice);
   std::string text;
   for (const auto& [count, what] :
@@ -275,56 +236,51 @@ std::string last_line(const StatusVerdict& verdict, bool colours) {
   return painted(text + "; see above for what to do", true, colours) + "\n";
 }
 
-std::string survey_text(const Survey& survey, const StatusVerdict& verdict, bool colours) {
-  const ClusterStatus& all = survey.all;
+std::string diagnosis_text(const Diagnosis& found, const StatusVerdict& verdict, bool colours) {
+  const ClusterStatus& all = found.survey.all;
+  const bool is_cluster = all.more->kind == "cluster";
   std::string out = format_verdict(verdict, colours);
   std::vector<NodeRelease> releases = all.releases;
-  if (survey.group) out += format_group(*survey.group) + "\n";
+  if (has_group_table(found.survey)) out += format_group(found.survey.roster) + "\n";
   if (all.more->processes > 1) {
     // A server of several processes is a cluster inside, which its user need not know.
     releases = {std::ranges::max(releases, {}, &NodeRelease::format)};
     releases[0].who = "server";
   } else if (all.more->kind != "server") {
-    if (survey.is_cluster()) out += format_cluster(all, colours) + "\n";
-    if (info_field(survey.info, "holdfast_role") != "gateway") {
-      out += fmt::format("asked     {}; the figures below are its own{}\n", survey.asked,
-                         survey.is_cluster() ? ", and count only its share of the keys" : "");
+    if (is_cluster) out += format_cluster(all, colours) + "\n";
+    if (info_field(found.info, "holdfast_role") != "gateway") {
+      out += fmt::format("asked     {}; the figures below are its own{}\n", found.asked,
+                         is_cluster ? ", and count only its share of the keys" : "");
     }
   }
-  out += format_status(survey.info);
+  out += format_status(found.info);
   // Of a standby group, only the primary is connected to the source.
-  if (survey.group && source_line(survey.info).empty()) {
-    out += source_line(survey.group->primary_info);
-  }
-  // A deployment gets its format when it begins, so until then there is no upgrade to speak of.
-  for (NodeRelease& release : releases) {
-    if (all.shards.empty()) release.format = 0;
-  }
+  if (source_line(found.info).empty()) out += source_line(found.primary_info);
   out += format_releases(releases) + "\n";
   for (const std::string& note : all.notes) out += note + "\n";
   return out + last_line(verdict, colours);
 }
 
 // "server" has had texts only since its first version: scripts compare them.
-std::string survey_json(Survey survey, const StatusVerdict& verdict) {
+std::string diagnosis_json(Diagnosis found, const StatusVerdict& verdict) {
   const auto list = [](const std::vector<std::string>& texts) {
     JsonWriter listed;
     listed.list(texts, [&listed](const std::string& each) { listed.value(each); });
     return listed.take();
   };
-  ClusterStatus& all = survey.all;
+  ClusterStatus& all = found.survey.all;
   std::vector<std::string> told, remedies;
   for (const Problem& problem : all.problems) {
     told.push_back(problem.text);
     remedies.emplace_back(remedy_for(problem));
   }
-  std::string out = "{\"server\":" + info_json(survey.info, false) +
-                    ",\"info\":" + info_json(survey.info, true) + ",\"problems\":" + list(told);
+  std::string out = "{\"server\":" + info_json(found.info, false) +
+                    ",\"info\":" + info_json(found.info, true) + ",\"problems\":" + list(told);
   if (!remedies.empty()) out += ",\"remedies\":" + list(remedies);
   out += ",\"upgrade\":" + releases_json(all.releases);
-  if (survey.group) out += ",\"group\":" + group_json(*survey.group);
+  if (has_group_table(found.survey)) out += ",\"group\":" + group_json(found.survey.roster);
   if (!all.notes.empty()) out += ",\"notes\":" + list(all.notes);
-  if (survey.is_cluster()) {
+  if (all.more->kind == "cluster") {
     all.more.reset();  // Only a dashboard knows all of it.
     out += ",\"cluster\":" + cluster_json(all);
   }
@@ -334,6 +290,31 @@ std::string survey_json(Survey survey, const StatusVerdict& verdict) {
 }
 
 }  // namespace
+
+std::string format_cluster(const ClusterStatus& cluster, bool colours) {
+  std::string out = fmt::format("cluster   revision {}\n", cluster.revision);
+  out += fmt::format("\n{:>5}  {:<9} {:<22} {:>9} {:>6} {:>10}\n", "node", "state", "address",
+                     "primaries", "copies", "silent ms");
+  for (const NodeStatus& node : cluster.nodes) {
+    out += fmt::format("{:>5}  {} {:<22} {:>9} {:>6} {:>10}\n", node.id,
+                       painted(fmt::format("{:<9}", node.state), node.state == "down", colours),
+                       node.address, node.primaries, node.copies, or_dash(node.silent_ms));
+  }
+  out += fmt::format("\n{:>5}  {:<9} {:>6} {:>8}  {:<24} {}\n", "shard", "view", "epoch", "primary",
+                     "copies (entries behind)", "slots");
+  for (const ClusterStatus::Shard& shard : cluster.shards) {
+    std::string copies;
+    for (const ClusterStatus::Copy& copy : shard.copies) {
+      copies +=
+          fmt::format("{}{} ({})", copies.empty() ? "" : " ", copy.node, or_dash(copy.behind));
+    }
+    out += fmt::format("{:>5}  {} {:>6} {:>8}  {:<24} {}\n", shard.id,
+                       painted(fmt::format("{:<9}", shard.phase), shard.phase != "active", colours),
+                       shard.epoch, shard.primary, copies,
+                       shard.device.empty() ? shard.slots : shard.device);
+  }
+  return out;
+}
 
 std::string format_status(std::string_view info) {
   std::string out;
@@ -400,7 +381,7 @@ int run_status(const StatusCommand& command) {
   const Result<ThisMachine> machine = ThisMachine::read();
   const bool is_own =
       !command.has_host && machine.ok() && command.server.host == machine.value().host();
-  Result<Survey> taken = take_survey(command.server, is_own ? &machine.value() : nullptr);
+  Result<Diagnosis> taken = diagnose(command.server, is_own ? &machine.value() : nullptr);
   if (!taken.ok()) {
     std::string why = "status: " + taken.status().message();
     if (!command.has_host && machine.status().code() == Code::kDenied) {
@@ -420,13 +401,13 @@ int run_status(const StatusCommand& command) {
     }
     return static_cast<int>(fail(ExitCode::kUnavailable, why));
   }
-  Survey& survey = taken.value();
-  if (machine.ok()) survey.reach.own_host = machine.value().host();
-  survey.reach.flags = login_flags(command.server);
-  const StatusVerdict verdict = judge(survey.all, survey.reach);
-  const bool is_well = command.strict ? verdict.causes.empty() : survey.all.problems.empty();
-  const std::string out = command.json ? survey_json(std::move(survey), verdict)
-                                       : survey_text(survey, verdict, colours);
+  Diagnosis& found = taken.value();
+  if (machine.ok()) found.reach.own_host = machine.value().host();
+  found.reach.flags = login_flags(command.server);
+  const StatusVerdict verdict = judge(found.survey.all, found.reach);
+  const bool is_well = command.strict ? verdict.causes.empty() : found.survey.all.problems.empty();
+  const std::string out = command.json ? diagnosis_json(std::move(found), verdict)
+                                       : diagnosis_text(found, verdict, colours);
   std::fputs(out.c_str(), stdout);
   return static_cast<int>(is_well ? ExitCode::kOk : ExitCode::kUnhealthy);
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "node/dashboard/cluster_status.h"
 #include "resp/protocol/resp_client.h"
 
 namespace holdfast {
@@ -20,6 +21,7 @@ struct StatusCommand {
 // something is wrong with it or its cluster.
 int run_status(const StatusCommand& command);
 
+std::string format_cluster(const ClusterStatus& cluster, bool colours);
 // INFO's text in short, one line a topic; what the server does not tell is left out.
 std::string format_status(std::string_view info);
 // All of it, as an object of strings; `typed`: figures are numbers.

@@ -120,6 +120,17 @@ def test_a_group_from_init():
         check("cannot be read without sudo" in said, said)
 
 
+@in_namespaces
+def test_containers_of_one_kernel_are_one_machine():
+    with tempfile.TemporaryDirectory() as directory:
+        site = Site(directory, HOSTS)
+        for host in HOSTS:
+            site.shell(f"ssh {host} umount /proc/sys/kernel/random/boot_id")
+        install(site, "group")
+        told = saying(status_on(site, HOSTS[0]), "all is well")
+        check("can lose  no machine" in told and "has 3 on 1 machine" in told, told)
+
+
 def test_full_memory():
     with Server("memory.limit=20mb", config="conf/memory.yaml") as server, server.client() as c:
         c("CONFIG", "SET", "memory.policy", "noeviction")
@@ -137,6 +148,14 @@ def test_a_removed_member_is_not_missed():
         group.kill(4)
         told = saying(lambda: status(group.ports[1]), "all is well")
         check("the group needs 2 of its 3 members, and has 3 on 1 machine" in told, told)
+
+
+def test_a_gateway_without_a_primary_still_shows_its_group():
+    with Group(gateway_ports=True) as group:
+        wait_for("all is well", lambda: status(group.ports[1], expect=0), WAIT_S)
+        for node in 2, 3:
+            group.kill(node)
+        saying(lambda: status(group.gateways[1]), "serves    NO", "member 2 and member 3")
 
 
 def test_a_removed_node_is_not_to_be_started():

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/version.h"
-#include "cli/status/cluster_survey.h"
 #include "cli/status/status_command.h"
 #include "gateway/gateway_info.h"
 #include "node/config/config.h"
@@ -289,8 +288,6 @@ TEST_CASE("status: a cluster, for people and for programs") {
         "\n"
         "shard  view       epoch  primary  copies (entries behind)  slots\n"
         "    1  active         3       11  11 (0) 12 (-)            0-16383\n");
-  CHECK(format_problems(cluster.problems, false) == "node 12 (h:2) is down\n");
-  CHECK(format_problems({}, false) == "all is well\n");
   CHECK(format_cluster(cluster, true).find("\033[31mdown") != std::string::npos);
   CHECK(
       cluster_json(cluster) ==
