@@ -30,11 +30,15 @@ def wait_until_well(port):
 
 
 def test_a_start_with_a_clock_that_is_ahead_erases_nothing():
+    search = "FT.SEARCH", "i", "@field:{value}", "NOCONTENT"
     with shifted_clock() as (env, shift), Server(env=env) as server:
         with server.client() as c:
             c.pipeline([("SET", f"key:{i}", i, "EX", 3600) for i in range(1000)])
             c("HSETEX", "hash", "EX", 3600, "FIELDS", 1, "field", "value")
             c("SET", "written", "old", "EX", 3600)
+            c("HSET", "partly", "field", "value", "other", "stays")
+            c("HEXPIRE", "partly", 3600, "FIELDS", 1, "field")
+            c("FT.CREATE", "i", "SCHEMA", "field", "TAG")
         server.stop()
         shift(7200)
         server.start()
@@ -42,12 +46,14 @@ def test_a_start_with_a_clock_that_is_ahead_erases_nothing():
             check_equal(c.pipeline([("GET", f"key:{i}") for i in range(1000)]), [None] * 1000)
             check_equal((c("HGETALL", "hash"), c("EXISTS", "hash"), c("KEYS", "k*")), ([], 0, []))
             check_equal(c("APPEND", "written", "new"), 3)
+            check_equal(c(*search), [0])
         time.sleep(1.5)
         shift(0)
         with server.client() as c:
             wait_for("the true time", lambda: int(c("TIME")[0]) < time.time() + 60)
             check_equal(c("EXISTS", "hash", *(f"key:{i}" for i in range(1000))), 1001)
             check_equal(c("GET", "written"), b"new")
+            check_equal(c(*search), [2, b"hash", b"partly"])
 
 
 def test_a_cut_link_is_told_and_forbids_a_stop():

@@ -33,13 +33,11 @@ std::string vector_of(float x, float y) {
 
 // Segments are tiny, so that searches pause and rows are swept.
 struct Fixture : CommandFixture {
-  explicit Fixture(bool approximate = false, uint64_t segment_rows = 3, ServerHooks hooks = {})
-      : CommandFixture(
-            [=](Options& options) {
-              options.collections.segment_rows = segment_rows;
-              options.search_approximate_vectors = approximate;
-            },
-            nullptr, 1, std::move(hooks)) {}
+  explicit Fixture(bool approximate = false, uint64_t segment_rows = 3)
+      : CommandFixture([=](Options& options) {
+          options.collections.segment_rows = segment_rows;
+          options.search_approximate_vectors = approximate;
+        }) {}
 
   std::string operator()(const std::string& line) { return flat(run(split(line))); }
   std::string search(const std::string& query, const std::string& options = "NOCONTENT DIALECT 2",
@@ -418,23 +416,6 @@ TEST_CASE("search: what has expired, was renamed or was rolled back is not found
     f(line);
   CHECK(f("EXEC").starts_with('-'));
   CHECK(f.search("*") == "[3 k2 k4 k6]");
-}
-
-TEST_CASE("search: fields that a wrong clock has hidden are found once it is set back") {
-  constexpr int64_t kHourUs = 3'600'000'000;
-  ServerHooks hooks;
-  hooks.lets_expire = [](const auto&) { return false; };
-  Fixture f(false, 3, std::move(hooks));
-  f("FT.CREATE i SCHEMA n NUMERIC");
-  f("HSET partly n 1 other 1");
-  f("HSET wholly n 1");
-  f("HEXPIRE partly 100 FIELDS 1 n");
-  f("HEXPIRE wholly 100 FIELDS 1 n");
-  f.reactor().clock().step_wall(kHourUs);
-  CHECK(f.keys("@n:[1 1]") == "[0]");
-  f.reactor().clock().step_wall(-kHourUs);
-  REQUIRE(f("HGET wholly n") == "1");
-  CHECK(f.keys("@n:[1 1]") == "[2 partly wholly]");
 }
 
 TEST_CASE("search: a long one is true at its end, though others write meanwhile") {
