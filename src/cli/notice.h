@@ -1,6 +1,5 @@
 // NoticeKeeper: keeps a tool's notice (resp/notices.h) up to date in the deployment that the tool
-// works on. The work itself never depends on it: an older server takes no notices, and the user may
-// lack the right.
+// works on. The work itself never depends on it, because the user may lack the right.
 //
 // Threads: one, beside the keeper's own.
 #pragma once

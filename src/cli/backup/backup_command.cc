@@ -234,7 +234,8 @@ Status Backup::begin() {
       if (resumes_ && part.shard == one.shard) last = part;
     }
     const int64_t absent_ms = last || !is_same_cluster ? 0 : as_of_ms_;
-    if (last && destination_.has_gaps(last->directory)) last.reset();
+    // A part with fixed slots lacks the keys that were moving when it began, so it cannot go on.
+    if (last && (last->slots || destination_.has_gaps(last->directory))) last.reset();
     // What lies behind the damage is not overwritten, because it may be of use.
     for (const BackupFlaw& flaw : last ? before.value().flaws : std::vector<BackupFlaw>()) {
       if (flaw.shard != one.shard || !flaw.is_damage || !flaw.is_at_end) continue;
@@ -276,7 +277,6 @@ Status Backup::check_fork(const BackupOrigin& origin) {
   return {};
 }
 
-// An older server shares nothing, so its backup lacks nothing.
 Status Backup::save_shared(const Address& primary) {
   RespClient client(credentials_);
   const Status connected = client.connect(primary.host, primary.port);
@@ -284,11 +284,9 @@ Status Backup::save_shared(const Address& primary) {
   const Result<SharedState> state = ask_shared(client);
   if (state.ok())
     return note_shared(disk_, destination_.directory(), state.value(), clock_.wall_ms());
-  if (state.status().code() == Code::kUnavailable) {
-    return primary_lost(primary, state.status());
-  }
   const bool is_forbidden = state.status().code() == Code::kInvalid;
-  return is_forbidden ? lacks_backup_rights(state.status().message()) : Status();
+  return is_forbidden ? lacks_backup_rights(state.status().message())
+                      : primary_lost(primary, state.status());
 }
 
 // Called by a shard's thread before each connection. Nothing is copied from stores that the

@@ -43,7 +43,7 @@ Result<RespValue> ask_with_right(RespClient& client, const std::vector<std::stri
   return is_forbidden ? lacks_backup_rights(answer.value().text) : answer;
 }
 
-// What one primary tells. An older version may know nothing of it.
+// Adds the feeds and devices of one primary.
 Status ask_besides(RespClient& client, std::set<std::string>* lines, BackupOrigin* origin) {
   const Result<RespValue> feeds = ask_with_right(client, {"FEED", "LIST"});
   const Result<RespValue> logs = feeds.ok() ? ask_with_right(client, {"WAL", "LIST"}) : feeds;

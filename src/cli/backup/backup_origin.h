@@ -71,7 +71,7 @@ void prune_besides(Disk& disk, const std::string& directory, int64_t oldest_ms);
 // The feeds that the logs of a backup's parts name at some moment.
 struct LoggedFeeds {
   std::set<std::string> lines;
-  int64_t since_ms = 0;  // of the newest note; 0: there is none, as from an older server
+  int64_t since_ms = 0;  // of the newest note; 0: there is none
 };
 // Adds those of one part, up to that entry and that time.
 Status add_logged_feeds(Disk& disk, const BackupPart& part, Seq last, int64_t last_ms,

@@ -1,8 +1,6 @@
 // The shared users and settings in a backup's directory. Each time that they changed has a file:
 //
 //   shared/MS    CRC32C, and the SharedState without its key
-//
-// Older versions do not look there.
 #pragma once
 
 #include <cstdint>

@@ -28,7 +28,6 @@ Status BackupWriter::go_on(const BackupPart& part) {
   const BackupPoint& last = part.points.back();
   logged_ = noted_ = last.bytes;
   crc_ = last.crc;
-  has_fixed_slots_ = part.slots.has_value();
   written_ = ended_ = next_ = {.at = last.at, .clock_ms = last.clock_ms, .whole = true};
   return sink_->go_on(part);
 }
@@ -108,7 +107,6 @@ Status BackupWriter::take_note(std::string_view line, size_t size) {
   if (!is_place(line)) {
     looked_ += size;
     if (line.starts_with("#WHOLE")) next_.whole = true;
-    if (line.starts_with("#SLOTS:")) has_fixed_slots_ = true;
     return line.starts_with(kHolds) ? take_holding(line.substr(kHolds.size())) : Status();
   }
   bool ends = line.starts_with("#UPTO:");

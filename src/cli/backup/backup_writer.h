@@ -55,8 +55,6 @@ class BackupWriter {
   int64_t clock_ms() const { return written_.clock_ms; }
   // Up to at() is all that the shard had.
   bool caught_up() const { return written_.newest; }
-  // The part lacks the keys that were on their way when it began, so it cannot follow moves.
-  bool has_fixed_slots() const { return has_fixed_slots_; }
   // Entries were written behind the last point.
   bool has_news() const { return logged_ != noted_; }
 
@@ -86,7 +84,6 @@ class BackupWriter {
   size_t ended_size_ = 0;  // so many are whole entries
   RequestParser parser_;   // of the command behind what was looked at
   Place written_, ended_, next_;
-  bool has_fixed_slots_ = false;
   std::string holding_;              // the words of notes that have not ended yet
   std::vector<BackupPoint> points_;  // that the sink has not had
   uint64_t noted_ = 0;               // bytes of the log at the last point that it has had

@@ -127,9 +127,8 @@ Status ShardBackup::greet(RespClient& client) {
   std::vector<std::string> terms = {"REPLCONF",     "capa", "eof",  "capa",
                                     "field-expiry", "capa", "notes"};
   if (work_.patient) terms.insert(terms.end(), {"capa", "continuous"});
-  if (work_.shard != 0) terms.insert(terms.end(), {"shard", std::to_string(work_.shard)});
-  if (work_.shard != 0 && !(has_part && writer_->has_fixed_slots())) {
-    terms.insert(terms.end(), {"capa", "moves"});
+  if (work_.shard != 0) {
+    terms.insert(terms.end(), {"shard", std::to_string(work_.shard), "capa", "moves"});
   }
   if (has_part || work_.absent_ms != 0) {
     terms.insert(terms.end(), {"behind", position_text(has_part ? writer_->at() : LogPosition())});

@@ -194,7 +194,6 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
       if (calls != "0") flushes.append(name).append(calls);
     }
   }
-  watched.is_gateway = info_field(info, "holdfast_role") == "gateway";
   watched.is_holdfast = !info_field(info, "holdfast_version").empty();
   watched.totals = {};
   for (const auto& [db, keys] : keys_by_database(info)) {
@@ -295,10 +294,9 @@ Result<std::set<int>> SourceChanges::databases_to_scan(size_t primary) {
   return found;
 }
 
-// The count of an older gateway is only that of its busiest node.
 bool SourceChanges::may_miss_writes() const {
   return std::ranges::any_of(watched_, [](const Watched& watched) {
-    return (watched.writes.empty() || watched.is_gateway) && !watched.is_told();
+    return watched.writes.empty() && !watched.is_told();
   });
 }
 

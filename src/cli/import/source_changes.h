@@ -76,7 +76,7 @@ class SourceChanges {
     std::unique_ptr<ChangeFeed> feed;
     KeyTotals totals;
     bool checked = false;
-    bool is_holdfast = false, is_gateway = false;
+    bool is_holdfast = false;
     SourceIdentity identity;
     std::string writes, flushes, expiries;  // its counters
     uint64_t infos = 0;                     // its count of INFO commands

@@ -249,7 +249,7 @@ Status RestoreTarget::check_item(const RdbFile& file, RdbFile::Found found) {
     sizes_.largest = std::max(sizes_.largest, bytes);
     ObjectType type = {};
     if (!knows_documents_ && type_of_rdb(value, &type) && type >= ObjectType::kDocument) {
-      return Status::invalid("the server is too old for JSON and Bloom filters; upgrade it");
+      return Status::invalid("the backup has JSON or Bloom filters, which the server cannot hold");
     }
   }
   return allows_any_key_ ? Status() : check_allows(trial_writes(file.key().name));

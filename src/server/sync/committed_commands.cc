@@ -29,22 +29,6 @@ void put_note(std::string_view name, const LogPosition& at, int64_t clock_ms, st
   out->append(std::to_string(clock_ms)).append("\r\n");
 }
 
-// These slots hold for the whole stream, because it ends when they change (see lost()). Each range
-// has a line of its own, because Redis reads only 1,024 bytes of a note.
-void note_slots(const Keyspace& keyspace, std::string* out) {
-  const Holdings& holdings = keyspace.catalog().holdings();
-  if (!holdings.known) return;
-  SlotSet slots;
-  for (const HeldSlots& held : holdings.slots) slots |= slot_set({held.slots});
-  for (SlotId slot = 0; slot < kSlotCount; ++slot) {
-    if (keyspace.hides(slot)) slots.reset(slot);
-  }
-  if (slots.none()) out->append("#SLOTS:\r\n");
-  for (const SlotRange& range : ranges_of(slots)) {
-    out->append("#SLOTS:").append(slots_text({range})).append("\r\n");
-  }
-}
-
 // Redis reads 1,024 bytes of a note, and an escape has 4.
 void note_bytes(std::string_view name, std::string_view bytes, std::string* out) {
   constexpr size_t kBytesInLine = 240;
@@ -109,7 +93,6 @@ std::string_view CommittedCommands::lost() const {
 }
 
 void CommittedCommands::take(size_t most, int* db, std::string* out) {
-  if (completes_copy_ && wanted_.notes && !wanted_.moves) note_slots(shard_.keyspace(), out);
   if (std::exchange(completes_copy_, false) && !copy_->expiries().empty()) {
     warn_of_expiry(out);
     out->append(copy_->expiries());

@@ -31,7 +31,7 @@ Followed Followed::read(const Outcomes& outcomes) {
   followed.left_out = in.varint();
   followed.failed = in.varint();
   followed.takes_over = in.fixed<uint8_t>() != 0;
-  if (in.ok() && in.left() > 0) {  // Older versions neither write nor read the rest.
+  if (in.ok() && in.left() > 0) {  // A record of an older release ends earlier.
     followed.replaces_data = in.fixed<uint8_t>() != 0;
     followed.members = in.sized_bytes();
   }

@@ -40,8 +40,7 @@ bool Follower::go_on_behind(Shard& shard, std::string id) {
   const bool kept = behind.seq >= tail.base().seq && behind.seq <= shard.commit_seq() &&
                     behind.seq >= catalog.mapped_at() &&
                     (follows_moves() || (behind.seq != 0 && behind.seq >= catalog.shaped_at()));
-  // A reader that follows moves must not be left without the keys that are on their way.
-  if (!kept || (terms.moves && !follows_moves() && catalog.holdings().known)) return false;
+  if (!kept) return false;
   const Result<LogPosition> at = tail.position(behind.seq);
   if (!at.ok() || at.value() != behind) return false;
   id_ = std::move(id);
@@ -55,11 +54,6 @@ void Follower::follow_log(Shard& shard, const LogPosition& behind) {
       shard, behind,
       CommandsWanted{knows_expiries(), &shard == shards_.front(), terms.notes, &modules,
                      follows_moves()}));
-}
-
-// Older releases cannot restore such a backup, so it waits until the upgrade is finished.
-bool Follower::follows_moves() const {
-  return terms.moves && terms.notes && shards_.front()->engine().info().allows(StoreFormat::kOf02);
 }
 
 bool Follower::work(ClientConn& client, int64_t now_ms) {

@@ -130,7 +130,7 @@ class Follower {
   // Of fields of hashes, surely. What is kept may be read by a Redis 7.0 one day.
   bool knows_expiries() const { return terms.fields_expire && !terms.notes; }
   RdbDialect dialect() const;
-  bool follows_moves() const;
+  bool follows_moves() const { return terms.moves && terms.notes; }
   bool more_to_send() const;
   uint64_t log_bytes() const;
   bool begin_copy(ClientConn& client);

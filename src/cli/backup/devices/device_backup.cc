@@ -156,8 +156,7 @@ Status DeviceBackup::ended(const DeviceName& device, const Status& why) {
     remark("{} is left out: {}", device.text(), reason);
   }
   tries.next_ns = command_.follow ? now_ns + (is_restored ? 2 : 60) * kNsPerSecond : kNeverAgain;
-  const bool is_excused = is_restored || why.code() == Code::kPoisoned;
-  if (!is_excused && !command_.follow) {
+  if (!is_restored && !command_.follow) {
     failure_ =
         Status::unavailable("the backup has all keys, but lacks " + device.text() + ": " + reason);
   }

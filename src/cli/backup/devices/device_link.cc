@@ -17,9 +17,6 @@ Result<RespValue> typed_device_reply(Result<RespValue> reply) {
   if (has_error_code(error, {"STALE"})) return Status::stale(error);
   if (has_error_code(error, {"FENCED"})) return Status(Code::kExists, error);
   if (has_error_code(error, {"WALFULL"})) return Status(Code::kNoSpace, error);
-  if (error.starts_with("ERR unknown ")) {
-    return Status(Code::kPoisoned, "the server is too old for that: upgrade it");
-  }
   // The volume has just been resized.
   if (error.starts_with("ERR the volume has ") && error.ends_with(" bytes")) {
     return Status::unavailable(error);

@@ -29,7 +29,7 @@ class DeviceLink {
 
   // Each takes a subcommand and what follows the device's name. Beside the codes of
   // refusal_status(), an error has kNotFound if there is no such device, kStale for STALE, kExists
-  // for FENCED, kNoSpace for WALFULL, and kPoisoned if the server is too old for the command.
+  // for FENCED, and kNoSpace for WALFULL.
   Result<RespValue> ask(const std::string& subcommand, Words words = {});
   // For CREATE, RESIZE and DROP, which a cluster's coordinators carry out.
   Status order(const std::string& subcommand, Words words = {});
