@@ -58,16 +58,13 @@ ServerChoice first_to_back_up(const BackupCommand& command) {
 
 class Backup {
  public:
-  Backup(const BackupCommand& command, Credentials credentials, BackupDestination& destination,
+  Backup(const BackupCommand& command, Credentials credentials, ShardFinder& finder, BackupDestination& destination,
          NoticeKeeper& notice)
       : command_(command),
         destination_(destination),
         notice_(notice),
-        credentials_(credentials),
-        finder_(servers_to_back_up(command).front(), std::move(credentials)) {
-    for (const Address& server : servers_to_back_up(command)) finder_.add_server(server);
-    finder_.look_behind_gateways();
-  }
+        credentials_(std::move(credentials)),
+        finder_(finder) {}
 
   Status run();
 
@@ -106,7 +103,7 @@ class Backup {
   BackupDestination& destination_;
   NoticeKeeper& notice_;
   const Credentials credentials_;
-  ShardFinder finder_;
+  ShardFinder& finder_;
   RealDisk disk_;
   RealClock clock_;
   DeviceBackup devices_{disk_, command_, destination_, finder_, credentials_};
@@ -519,9 +516,14 @@ ExitCode run_backup(const BackupCommand& command) {
   RealDisk disk;
   const std::unique_ptr<BackupDestination> destination = destination_of(disk, command.directory);
   const Result<Credentials> credentials = command.server.credentials();
+  if (!credentials.ok()) return fail(ExitCode::kUnavailable, credentials.status().message());
   NoticeKeeper notice(first_to_back_up(command), Notice::kBackup, command.directory);
-  for (const Address& server : servers_to_back_up(command)) notice.add_server(server);
-  Status status = credentials.status();
+  ShardFinder finder(servers_to_back_up(command).front(), credentials.value());
+  finder.look_behind_gateways();
+  for (const Address& server : servers_to_back_up(command)) {
+    notice.add_server(server);
+    finder.add_server(server);
+  }
   if (command.follow) remark("starting a continuous backup to {}", command.directory);
   if (command.keep_s > 0) {
     const int64_t oldest_ms = std::max<int64_t>(0, RealClock().wall_ms() - command.keep_s * 1000);
@@ -529,10 +531,8 @@ ExitCode run_backup(const BackupCommand& command) {
         moment_text(oldest_ms));
     std::fflush(stdout);
   }
-  if (status.ok()) {
-    for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
-    status = Backup(command, credentials.value(), *destination, notice).run();
-  }
+  for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
+  Status status = Backup(command, credentials.value(), finder, *destination, notice).run();
   if (status.code() == Code::kDenied) {
     status = with_context(
         "access is denied; correct HOLDFAST_PASSWORD, the user's rights or the certificates, and "
@@ -550,7 +550,10 @@ ExitCode run_backup(const BackupCommand& command) {
     std::fflush(stdout);  // what went wrong comes last
   }
   if (status.ok()) status = found.status();
-  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnavailable, status.message());
+  if (!status.ok()) return fail(ExitCode::kUnavailable, status.message());
+  if (!command.follow) status = tell_stored(finder, credentials.value(), found.value());
+  if (!status.ok()) remark("the server's metrics will not show this backup: {}", status.message());
+  return ExitCode::kOk;
 }
 
 }  // namespace holdfast

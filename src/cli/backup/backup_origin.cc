@@ -15,6 +15,7 @@
 #include "cli/backup/file_visitors.h"
 #include "node/info_reply.h"
 #include "options/option_lists.h"
+#include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
 #include "server/sync/follower.h"
 #include "store/effects/entry_text.h"
@@ -141,6 +142,19 @@ Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin
   return disk.replace_file(path, lines + sum_line(lines));
 }
 
+// Connects to the shard's primary, and tells it the entry with which the backup of that shard ends.
+// kNotFound: the backup lacks the shard.
+Status greet_as_backup(RespClient& client, const ShardFinder::Found& found,
+                       const FoundBackup& backup) {
+  const auto newest = std::ranges::find_last(backup.parts, found.shard, &BackupPart::shard);
+  if (newest.empty()) return Status::not_found("the backup lacks a shard");
+  std::vector<std::string> words = {"REPLCONF", "capa", "notes", "behind",
+                                    position_text(newest.front().points.back().at)};
+  if (found.shard != 0) words.insert(words.end(), {"shard", std::to_string(found.shard)});
+  const Status connected = client.connect(found.primary);
+  return connected.ok() ? client.ask_ok(words).status() : connected;
+}
+
 }  // namespace
 
 Status as_passing(const Status& status) {
@@ -223,16 +237,31 @@ bool has_origin(Disk& disk, const std::string& directory) {
 
 Status check_logs(const BackupOrigin& origin, const FoundBackup& backup, const std::string& place) {
   for (const ShardFinder::Found& found : origin.shards) {
-    const auto newest = std::ranges::find_last(backup.parts, found.shard, &BackupPart::shard);
-    if (newest.empty()) continue;
-    std::vector<std::string> words = {"REPLCONF", "capa", "notes", "behind",
-                                      position_text(newest.front().points.back().at)};
-    if (found.shard != 0) words.insert(words.end(), {"shard", std::to_string(found.shard)});
     RespClient client(origin.credentials);
-    Status status = client.connect(found.primary);
-    if (status.ok()) status = client.ask_ok(words).status();
+    const Status status = greet_as_backup(client, found, backup);
     if (tells_of_fork(status)) return refusal_of_fork(place);
-    if (!status.ok() && status.code() != Code::kInvalid) return primary_lost(found.primary, status);
+    if (status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound) continue;
+    return primary_lost(found.primary, status);
+  }
+  return {};
+}
+
+// The backup comes back as a follower that wants no more, and confirms its file, as a Redis would.
+Status tell_stored(ShardFinder& finder, const Credentials& credentials, const FoundBackup& backup) {
+  const Result<std::vector<ShardFinder::Found>> shards = finder.find();
+  if (!shards.ok()) return shards.status();
+  std::string request;
+  append_command(&request, {"PSYNC", "?", "-1"});
+  append_command(&request, {"REPLCONF", "ACK", "1", "FACK", "1"});
+  for (const ShardFinder::Found& found : shards.value()) {
+    RespClient client(credentials);
+    SyncReader sync;
+    Status status = greet_as_backup(client, found, backup);
+    if (status.code() == Code::kNotFound) continue;
+    if (status.ok()) status = client.ask_ok({"REPLCONF", "rdb-only", "1"}).status();
+    if (status.ok()) status = client.send(request);
+    if (status.ok()) status = client.receive_line(sync);
+    if (!status.ok()) return status;
   }
   return {};
 }

@@ -56,6 +56,8 @@ bool has_origin(Disk& disk, const std::string& directory);
 // Asks each primary whether its log has the entry with which the backup of its shard ends. A clone
 // that was not relabelled differs from its original in nothing else. kInvalid: one has not.
 Status check_logs(const BackupOrigin& origin, const FoundBackup& backup, const std::string& place);
+// Tells each primary that the backup is stored. Only then does a single backup count there.
+Status tell_stored(ShardFinder& finder, const Credentials& credentials, const FoundBackup& backup);
 // Whether that is a server's refusal to continue a backup of another log.
 bool tells_of_fork(const Status& status);
 // The error with which a backup then ends.

@@ -304,6 +304,7 @@ bool Follower::more_to_send() const {
 void Follower::confirmed(uint64_t offset, uint64_t synced, int64_t now_ns) {
   heard_ns_ = now_ns;
   awaited_ = false;
+  if (terms.notes && synced != 0) is_stored_ = true;
   if (state_ == State::kWaits) state_ = State::kStreams;
   confirmed_ = std::clamp(offset, confirmed_, sent_);
   synced_ = std::clamp(synced, synced_, std::max(synced_, confirmed_));

@@ -75,6 +75,8 @@ class Follower {
   bool resume(uint64_t offset, ClientConn& client);
   // `synced`: up to there its file has it, too; 0: it has not said.
   void confirmed(uint64_t offset, uint64_t synced, int64_t now_ns);
+  // Whether a backup has said since the last call that it is stored. It says so with `synced`.
+  bool take_stored() { return std::exchange(is_stored_, false); }
   // While it is frozen it is sent nothing.
   void freeze(bool frozen) { frozen_ = frozen; }
   // It has confirmed all that was committed here.
@@ -163,6 +165,7 @@ class Follower {
   Place to_sync_;        // what synced_seq_ is to be next
   int64_t heard_ns_ = 0;
   std::optional<Address> primary_;  // to be told of
+  bool is_stored_ = false;
   bool frozen_ = false;
   bool asks_ = false;
   bool awaited_ = false;  // its answer to ask_once()

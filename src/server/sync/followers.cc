@@ -79,15 +79,13 @@ void Followers::work() {
   const int64_t now_ms = reactor_.clock().wall_ms();
   bool more = false;
   for (Known& one : known_) {
+    if (one.follower->take_stored()) note_backup(*one.follower, now_ms);
     ClientConn* client = client_of(one);
     if (client == nullptr) continue;
     more = work_for(one, *client, now_ms) || more;
     one.sent_all = one.follower->sent_all();
-    if (one.sent_all && one.follower->terms.notes) {
-      for (const Shard* shard : one.follower->shards()) {
-        backed_up_ms_[{shard->id(), one.follower->terms.continuous}] = now_ms;
-      }
-    }
+    // A continuous backup stops reading when it cannot store what it gets.
+    if (one.sent_all && one.follower->terms.continuous) note_backup(*one.follower, now_ms);
     const std::string& problem = one.follower->problem();
     if (problem.empty()) continue;
     log_warning("a server that follows this one has to begin anew",
@@ -95,6 +93,12 @@ void Followers::work() {
     client->close_now("it has to be copied anew");
   }
   if (more) reactor_.post([] {});  // another turn soon
+}
+
+void Followers::note_backup(const Follower& backup, int64_t now_ms) {
+  for (const Shard* shard : backup.shards()) {
+    backed_up_ms_[{shard->id(), backup.terms.continuous}] = now_ms;
+  }
 }
 
 // Clients come first: whoever waits for the copy has more time than they.

@@ -62,9 +62,9 @@ class Followers {
   // The problems name the followers that lack data, and the notes those that may.
   std::vector<Problem> problems() const;
   std::vector<std::string> notes() const;
-  // When `holdfast backup` was last sent all of that shard, by the wall clock; 0: not by this run.
+  // When `holdfast backup` last had all of that shard, by the wall clock; 0: not by this run.
   int64_t backed_up_ms(ShardId shard) const;
-  // When a continuous backup, or a single one, was last sent all of that shard.
+  // When a continuous backup was last sent all of that shard, or a single one was last stored.
   int64_t backed_up_ms(ShardId shard, bool continuous) const;
 
  private:
@@ -90,6 +90,7 @@ class Followers {
 
   ClientConn* client_of(const Known& known) const;
   ClientConn* client_of(const Follower& follower) const;
+  void note_backup(const Follower& backup, int64_t now_ms);
   bool work_for(Known& one, ClientConn& client, int64_t now_ms);
   double share_of_clients(const Follower& follower) const;
   void drop_if_stalled(Known& one);

@@ -204,6 +204,20 @@ def test_a_new_password_ends_the_backup_and_its_age_grows():
         check(found["continuous"] > found["single"] + 5, found)
 
 
+def test_a_backup_that_fails_at_its_end_has_no_age():
+    http, = free_ports(1)
+    with Server(f"http.port={http}") as server, server.client(timeout=60) as c:
+        fill(c)
+        c("VOLUME", "CREATE", "disk", "1mb")
+        c("ACL", "SETUSER", "u", "on", "nopass", "~*", "+@all", "-volume|changes")
+        backup = ("backup", server.directory / "backup", "--port", server.port)
+        said = holdfast(*backup, "--user", "u", status=69)
+        check("has all keys, but lacks" in said, said)
+        check_equal(backup_ages(http), {})
+        holdfast(*backup)
+        check_equal(list(backup_ages(http)), ["single"])
+
+
 def test_damage_does_not_pass_for_an_older_backup():
     with Server() as server, server.client() as c:
         directory = server.directory / "backup"
