@@ -58,8 +58,8 @@ ServerChoice first_to_back_up(const BackupCommand& command) {
 
 class Backup {
  public:
-  Backup(const BackupCommand& command, Credentials credentials, ShardFinder& finder, BackupDestination& destination,
-         NoticeKeeper& notice)
+  Backup(const BackupCommand& command, Credentials credentials, ShardFinder& finder,
+         BackupDestination& destination, NoticeKeeper& notice)
       : command_(command),
         destination_(destination),
         notice_(notice),

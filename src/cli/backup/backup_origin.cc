@@ -240,7 +240,8 @@ Status check_logs(const BackupOrigin& origin, const FoundBackup& backup, const s
     RespClient client(origin.credentials);
     const Status status = greet_as_backup(client, found, backup);
     if (tells_of_fork(status)) return refusal_of_fork(place);
-    if (status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound) continue;
+    if (status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound)
+      continue;
     return primary_lost(found.primary, status);
   }
   return {};

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/last_words.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "cli/backup/aof_files.h"
@@ -27,9 +26,11 @@
 #include "cli/server_url.h"
 #include "cli/tool_output.h"
 #include "cli/wait.h"
+#include "resp/protocol/errors.h"
 #include "resp/protocol/parser.h"
 #include "script/functions.h"
 #include "store/effects/entry_text.h"
+#include "store/key.h"
 #include "store/rdb/rdb_file.h"
 #include "store/rdb/rdb_key_command.h"
 
@@ -38,6 +39,7 @@ namespace {
 
 constexpr size_t kReadBytes = 1 << 20;
 constexpr size_t kMostCommandBytes = 512 << 20;  // what servers take by default
+constexpr int64_t kAbsentKeyMs = -2;             // as PEXPIRETIME says it
 
 bool is_passing_refusal(const RespValue& answer) {
   return answer.status().code() == Code::kUnavailable;
@@ -69,8 +71,6 @@ class Import {
   // After an error, the report counts only the keys that the server has confirmed.
   Status run();
   const ImportReport& report() const { return report_; }
-  // Says which key the server has only a part of; empty if there is none.
-  std::string incomplete() const;
   const std::string& path() const { return path_; }
   double seconds() const {
     return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
@@ -94,13 +94,11 @@ class Import {
   Status take_key(bool large);
   Status put_key();
   Result<bool> fails_with(std::string_view error, const std::vector<RdbPiece::Command>& commands);
-  Result<bool> takes_pieces();
-  Status probe_pieces();
-  Result<RespValue> make_room();
+  Result<bool> takes_pieces(const std::string& staged);
   Status begin_large_key();
   Status put_piece(bool last);
+  Status end_large_key();
   Status give_up_large_key(const std::string& why);
-  std::string incomplete_key() const;
   Result<RespValue> run_on_key(const std::vector<RdbPiece::Command>& commands);
   uint64_t target_db() const { return command_.db >= 0 ? 0 : file_.key().db; }
   Status answered(std::string_view key, const RespValue& answer);
@@ -125,10 +123,8 @@ class Import {
   uint64_t keys_read_ = 0;      // with those that are passed over
   uint64_t settled_bytes_ = 0;  // that were read when the place was last noted
   uint64_t unanswered_ = 0;     // keys of the report
-  std::optional<bool> takes_pieces_;
-  bool marks_ = false;                  // Large keys get kIncompleteKeyMs.
-  bool is_marked_ = false;              // The current one has it.
-  std::optional<LastWords> in_pieces_;  // while the server has only a part of the current key
+  std::string staged_;          // the name under which the current key grows; empty: it does not
+  int64_t staged_until_ms_ = kAbsentKeyMs;  // its expiry time, by which it is recognized
   bool in_order_ = false;
   std::vector<std::string> library_codes_;                          // of the current file
   std::map<std::string, std::vector<std::string>> index_commands_;  // likewise, by name
@@ -194,6 +190,10 @@ Status what_else(std::string_view begin) {
 
 Status Import::run() {
   const Status done = take_files();
+  // A server that is out of reach would only make the tool wait again.
+  const bool is_reached =
+      done.code() != Code::kUnavailable || done.message().contains(errors::kOutOfMemory);
+  if (!staged_.empty() && is_reached) (void)run_on_key({{"UNLINK", staged_}});
   report_.keys -= unanswered_;
   if (command_.missing) {
     if (auto there = report_.left_out.extract(std::string(kAlreadyThere)))
@@ -279,10 +279,6 @@ Status Import::settle() {
   if (place_ == nullptr) return {};
   if (const Status finished = sender_.finish(); !finished.ok()) return finished;
   HF_ASSERT(unanswered_ == 0 && keys_read_ >= place_->settled);
-  if (keys_read_ > place_->settled) {
-    place_->in_pieces = false;
-    place_->incomplete.clear();
-  }
   place_->settled = keys_read_;
   place_->report = report_;
   settled_bytes_ = read_;
@@ -497,6 +493,21 @@ Status Import::put_key() {
 }
 
 // --- a large key, which goes in pieces ---
+//
+// The value grows under another name in the key's slot, and gets its own only when it is whole. So
+// it appears at once, as a small one does. What a crash leaves of it expires, unless a repetition
+// removes it first.
+
+// Indexes and feeds choose keys by their beginnings, so the name should not begin as the key does.
+// A user's key patterns may demand that, though.
+std::string staging_name(std::string_view key, bool begins_as_key) {
+  const SlotId slot = slot_of(key);
+  for (uint64_t number = 0;; ++number) {
+    std::string name = begins_as_key ? fmt::format("{}:holdfast:loading:{}", key, number)
+                                     : fmt::format("holdfast:loading:{}:{}", number, key);
+    if (slot_of(name) == slot) return name;
+  }
+}
 
 // An answer that begins with ERR is about the commands. Any other error ends the import.
 Result<RespValue> Import::run_on_key(const std::vector<RdbPiece::Command>& commands) {
@@ -518,114 +529,121 @@ Result<bool> Import::fails_with(std::string_view error,
 }
 
 // Whether pieces give the same as the whole value does, and the user may send them.
-Result<bool> Import::takes_pieces() {
+Result<bool> Import::takes_pieces(const std::string& staged) {
   const std::string& key = file_.key().name;
   // Only a server that knows the option gets as far as the payload.
   Result<bool> knows =
-      fails_with("ERR DUMP payload", {{"EXISTS", key}, {"RESTORE", key, "0", "", "ADDGROUPS"}});
+      fails_with("ERR DUMP payload", {{"EXISTS", key}, {"RESTORE", staged, "0", "", "ADDGROUPS"}});
   if (!knows.ok() || !knows.value()) return knows;
   // Rights are checked as commands are queued. The last one keeps the transaction from running.
-  return fails_with("ERR wrong number", {{"UNLINK", key},
-                                         {"RPUSH", key, ""},
-                                         {"SADD", key, ""},
-                                         {"ZADD", key, "0", ""},
-                                         {"HSET", key, "", ""},
-                                         {"HPEXPIREAT", key, "0", "FIELDS", "1", ""},
-                                         {"XADD", key, "*", "", ""},
-                                         {"XSETID", key, "0"},
-                                         {"PEXPIREAT", key, "0"},
+  return fails_with("ERR wrong number", {{"UNLINK", staged},
+                                         {"RPUSH", staged, ""},
+                                         {"SADD", staged, ""},
+                                         {"ZADD", staged, "0", ""},
+                                         {"HSET", staged, "", ""},
+                                         {"HPEXPIREAT", staged, "0", "FIELDS", "1", ""},
+                                         {"XADD", staged, "*", "", ""},
+                                         {"XSETID", staged, "0"},
+                                         {"PEXPIRE", staged, "0"},
+                                         {"PEXPIREAT", staged, "0"},
+                                         {"PEXPIRETIME", key},
+                                         {"PERSIST", staged},
+                                         {command_.replace ? "RENAME" : "RENAMENX", staged, key},
                                          {"EXISTS"}});
-}
-
-Status Import::probe_pieces() {
-  const std::string& key = file_.key().name;
-  Result<bool> takes = takes_pieces();
-  if (!takes.ok()) return takes.status();
-  takes_pieces_ = takes.value();
-  if (in_order_ || !takes.value()) return {};
-  takes = fails_with("ERR wrong number", {{"PEXPIRETIME", key}, {"PERSIST", key}, {"EXISTS"}});
-  marks_ = takes.ok() && takes.value();
-  return takes.status();
-}
-
-// Deletes the current key if it may be replaced, or is incomplete. Unless the answer is an error,
-// its number is that of EXISTS afterwards.
-Result<RespValue> Import::make_room() {
-  const std::string& key = file_.key().name;
-  bool deletes = command_.replace || (place_ != nullptr && place_->in_pieces);
-  if (!deletes && marks_) {
-    const Result<RespValue> expiry = run_on_key({{"PEXPIRETIME", key}});
-    if (!expiry.ok()) return expiry;
-    deletes = expiry.value().number == kIncompleteKeyMs;
-  }
-  Result<RespValue> answer = run_on_key({{deletes ? "UNLINK" : "EXISTS", key}});
-  if (answer.ok() && deletes) answer.value().number = 0;
-  return answer;
 }
 
 Status Import::begin_large_key() {
   const std::string& key = file_.key().name;
-  if (const Status probed = takes_pieces_ ? Status() : probe_pieces(); !probed.ok()) return probed;
-  if (!*takes_pieces_ && file_.want_whole(kMostCommandBytes)) {
+  std::string staged = staging_name(key, false);
+  Result<bool> is_exact = takes_pieces(staged);
+  if (is_exact.ok() && !is_exact.value()) {
+    staged = staging_name(key, true);
+    is_exact = takes_pieces(staged);
+  }
+  if (!is_exact.ok()) return is_exact.status();
+  if (!is_exact.value() && file_.want_whole(kMostCommandBytes)) {
     --keys_read_;  // The key comes again.
     return {};
   }
-  const Result<RespValue> there = make_room();
-  if (!there.ok()) return there.status();
-  if (there.value().error()) {
-    report_.leave_out("refused with " + there.value().text, key);
-  } else if (there.value().number != 0) {
+  Result<RespValue> expiry = run_on_key({{"UNLINK", staged}, {"PEXPIRETIME", key}});
+  if (expiry.ok() && expiry.value().number == kIncompleteKeyMs) {
+    expiry = run_on_key({{"UNLINK", key}, {"PEXPIRETIME", key}});
+  }
+  if (!expiry.ok()) return expiry.status();
+  if (expiry.value().error()) {
+    report_.leave_out("refused with " + expiry.value().text, key);
+  } else if (expiry.value().number != kAbsentKeyMs && !command_.replace) {
     report_.leave_out(kAlreadyThere, key);
   } else {
-    file_.want(*takes_pieces_ ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
-    if (place_ != nullptr) place_->in_pieces = true;
-    is_marked_ = false;
-    in_pieces_.emplace("\n" + incomplete_key() + "\n");
+    file_.want(is_exact.value() ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
+    staged_ = std::move(staged);
+    staged_until_ms_ = kAbsentKeyMs;
   }
   return {};
 }
 
+// If the value is evicted or deleted between two pieces, it comes back without its expiry time. It
+// is absent after a piece only if it is a hash whose fields have all expired.
 Status Import::put_piece(bool last) {
-  const RdbPiece& piece = file_.piece();
-  if (!in_pieces_) return {};
-  if (piece.damaged) return give_up_large_key("damaged");
-  const std::string& key = file_.key().name;
-  std::vector<RdbPiece::Command> commands = piece.commands;
-  if (last && is_marked_) {
-    commands.insert(commands.begin(), {"PERSIST", key});
-  } else if (!last && marks_ && !commands.empty() && !std::exchange(is_marked_, true)) {
-    commands.push_back({"PEXPIREAT", key, std::to_string(kIncompleteKeyMs)});
+  constexpr const char* kDayMs = "86400000";
+  if (staged_.empty()) return {};
+  if (file_.piece().damaged) return give_up_large_key("damaged");
+  std::vector<RdbPiece::Command> commands = file_.piece().commands;
+  if (last && file_.key().expire_at_ms != 0) {
+    HF_ASSERT(commands.back()[0] == "PEXPIREAT");
+    commands.pop_back();
   }
-  if (!commands.empty()) {
-    const Result<RespValue> answer = run_on_key(commands);
-    if (!answer.ok()) return answer.status();
-    if (answer.value().error()) return give_up_large_key("refused with " + answer.value().text);
+  for (RdbPiece::Command& words : commands) words[words[0] == "XGROUP" ? 2 : 1] = staged_;
+  const bool has_elements = !commands.empty();
+  if (staged_until_ms_ == kAbsentKeyMs) commands.push_back({"PEXPIRE", staged_, kDayMs});
+  commands.push_back({"PEXPIRETIME", staged_});
+  const Result<RespValue> answer = run_on_key(commands);
+  if (!answer.ok()) return answer.status();
+  if (answer.value().error()) return give_up_large_key("refused with " + answer.value().text);
+  const int64_t until_ms = answer.value().number;
+  const int64_t before_ms = std::exchange(staged_until_ms_, until_ms);
+  if (before_ms != kAbsentKeyMs && until_ms != before_ms &&
+      (until_ms != kAbsentKeyMs || !has_elements)) {
+    return give_up_large_key("evicted or deleted while it was being sent");
   }
   tell_progress();
-  if (!last) return {};
-  in_pieces_.reset();
-  ++report_.keys;
-  if (piece.inexact) ++report_.inexact;
+  return last ? end_large_key() : Status();
+}
+
+// The last command finds something to delete only if another client has taken the key meanwhile.
+Status Import::end_large_key() {
+  const RdbFile::Key& key = file_.key();
+  const Result<RespValue> answer =
+      run_on_key({key.expire_at_ms == 0
+                      ? RdbPiece::Command{"PERSIST", staged_}
+                      : RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(key.expire_at_ms)},
+                  {command_.replace ? "RENAME" : "RENAMENX", staged_, key.name},
+                  {"UNLINK", staged_}});
+  if (!answer.ok()) return answer.status();
+  if (answer.value().error()) {
+    const bool is_due = key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms();
+    if (!is_due && staged_until_ms_ != kAbsentKeyMs) {
+      return give_up_large_key("refused with " + answer.value().text);
+    }
+    ++report_.expired;
+  } else if (answer.value().number != 0) {
+    report_.leave_out(kAlreadyThere, key.name);
+  } else {
+    ++report_.keys;
+    if (file_.piece().inexact) ++report_.inexact;
+  }
+  staged_.clear();
   return settle();
 }
 
 Status Import::give_up_large_key(const std::string& why) {
   const std::string& key = file_.key().name;
-  const Result<RespValue> deleted = run_on_key({{"UNLINK", key}});
+  const Result<RespValue> deleted = run_on_key({{"UNLINK", std::exchange(staged_, {})}});
   if (!deleted.ok()) return deleted.status();
   if (deleted.value().error()) return refusal_of(key, deleted.value());
-  in_pieces_.reset();
   file_.want(RdbPiece::Wanted::kNothing);
   report_.leave_out(why, key);
   return {};
-}
-
-std::string Import::incomplete() const { return in_pieces_ ? incomplete_key() : std::string(); }
-
-std::string Import::incomplete_key() const {
-  return "the key " + quoted(file_.key().name, kQuotedBytes) + " is incomplete on the server" +
-         (marks_ && place_ != nullptr ? ""
-                                      : ": delete it, or run this command again with --replace");
 }
 
 // --- answers and progress ---
@@ -680,7 +698,6 @@ Result<ImportReport> resume_import(const ImportCommand& command, ImportPlace* pl
   Import import(command, place);
   const Status done = import.run();
   ProgressLine::clear();
-  if (!import.incomplete().empty()) place->incomplete = import.incomplete();
   return done.ok() ? Result<ImportReport>(import.report()) : done;
 }
 
@@ -701,10 +718,8 @@ ExitCode run_import(const ImportCommand& given) {
     report.print(command.check, import.seconds());
   if (done.ok()) return report.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
-  const std::string incomplete = import.incomplete();
-  return fail(
-      of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
-      import.path() + ": " + done.message() + (incomplete.empty() ? "" : "; " + incomplete));
+  return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
+              import.path() + ": " + done.message());
 }
 
 }  // namespace holdfast

@@ -41,8 +41,8 @@ struct ImportCommand {
 // kUnhealthy: something was left out, or the server has evicted keys.
 ExitCode run_import(const ImportCommand& command);
 
-// While a large value grows, its key has this expiry time, in the year 2216.
-// So any later attempt, also of another process, can tell it from a key that must stay.
+// A key with this expiry time, in the year 2216, has only a part of a large value: an import or
+// restore of 0.3.0 was interrupted in it. It counts as absent.
 inline constexpr int64_t kIncompleteKeyMs = 7'777'712'345'678;
 
 // How far the import of one RDB file has come.
@@ -51,13 +51,11 @@ struct ImportPlace {
   // without hearing of it is reported as already there.
   std::optional<NameTally> there_before;
 
-  uint64_t settled = 0;    // So many keys at the file's beginning need not be sent again.
-  ImportReport report;     // of those keys
-  bool in_pieces = false;  // The server may have a part of the next key.
+  uint64_t settled = 0;  // So many keys at the file's beginning need not be sent again.
+  ImportReport report;   // of those keys
   bool has_failed = false;
   uint64_t confirmed = 0;   // The server is known to have at least so many keys of the file.
   uint64_t read_bytes = 0;  // by the attempt that came furthest
-  std::string incomplete;   // a sentence about that key
 };
 // Imports one RDB file from that place on, and prints only its progress. After the error
 // kUnavailable it can be called again, with any server of the same deployment.

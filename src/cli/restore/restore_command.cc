@@ -93,7 +93,6 @@ class Restore {
   std::string again_;  // the command that finishes the restore; empty until something is changed
   std::optional<NoticeKeeper> notice_;
   uint64_t restored_keys_ = 0;
-  std::string incomplete_;  // a sentence about a key that it has only a part of
 };
 
 void Restore::tell_step(std::string_view step, const BackupPart* part) const {
@@ -294,7 +293,6 @@ Result<ExitCode> Restore::copy(const BackupPart& part, const ScratchServer& scra
     return done.status();
   });
   restored_keys_ += place.confirmed;
-  incomplete_ = place.incomplete;
   if (!copied.ok()) return copied;
   if (!is_export() || report.left_something_out()) {
     report.print(false, static_cast<double>(RealClock().mono_ns() - begun_ns) / kNsPerSecond);
@@ -434,7 +432,6 @@ std::string Restore::unfinished() const {
                         command_.exact ? "the old keys may be gone, and " : "", restored_keys_,
                         knows_all ? "" : "more than ", replayed_counts().keys);
   }
-  if (!incomplete_.empty()) text += "; " + incomplete_;
   return text + ". To finish it, run\n  " + again_;
 }
 

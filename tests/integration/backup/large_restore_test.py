@@ -1,12 +1,14 @@
 """Large values go in pieces: by `backup` and `restore`, by `import`, and to a server that follows.
 
 The servers refuse any argument above 1 MiB, so a value that came whole would fail."""
+import contextlib
 import pathlib
 import random
-import signal
 import subprocess
 import sys
 import tempfile
+
+import pytest
 
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.harness import BINARY, Client, Server, check, check_equal, info, main, wait_for
@@ -96,7 +98,7 @@ def test_nobody_waits_while_a_backup_reads_cold_values():
             check(restored("GET", "string") == c("GET", "string"), "the string")
 
 
-def test_keys_that_exist_and_an_import_that_ends_half_way():
+def test_keys_that_exist_stay_unless_they_are_incomplete():
     with Redis() as redis, Server(STRICT) as server, server.client() as c:
         fill(redis.port, 4)
         path, expected = saved(redis), contents(redis.port)
@@ -104,28 +106,79 @@ def test_keys_that_exist_and_an_import_that_ends_half_way():
         code, said = imported(server.port, path)
         check(code == 1 and "imported 4 keys" in said and "1 left out, already" in said, said)
         check_equal(c("LRANGE", "list", 0, -1), [b"mine"])
+        c("PEXPIREAT", "list", 7_777_712_345_678)  # as an interrupted import of 0.3.0 leaves it
+        for flag in "--missing", "--replace":
+            check_equal(imported(server.port, path, flag)[0], 0)
+            check_equal((differing(server.port, expected), c("DBSIZE")), ([], len(KEYS)))
 
-        with Client(redis.port) as theirs:
-            theirs("DEL", *KEYS[1:])
-        whole = path.rename(path.with_name("whole.rdb"))
-        half = saved(redis).read_bytes()[:3 << 20]
-        for interrupted in False, True:
-            c("DEL", "list")
-            with subprocess.Popen([BINARY, "import", "-", "--port", str(server.port)],
-                                  stdin=subprocess.PIPE, stderr=subprocess.PIPE) as tool:
-                tool.stdin.write(half)
-                tool.stdin.flush()
-                wait_for("the first piece", lambda: c("LLEN", "list") > 0)
-                if interrupted:
-                    tool.send_signal(signal.SIGTERM)
-                    tool.wait()
-                said = tool.communicate()[1]
-            check(tool.returncode != 0 and b'the key "list" is incomplete' in said, said)
-            check(c("PEXPIRETIME", "list") > FAR, "the key must not expire half way")
-        check_equal(imported(server.port, whole, "--missing")[0], 0)
-        check_equal(differing(server.port, expected), [])
-        check_equal(imported(server.port, whole, "--replace")[0], 0)
-        check_equal(differing(server.port, expected), [])
+
+@pytest.fixture(scope="module", name="queue")
+def make_queue(tmp_path_factory):
+    """An RDB file with the list jobs:all, of 4,000 elements and 4 MB."""
+    path = tmp_path_factory.mktemp("queue") / "dump.rdb"
+    with Redis() as redis, redis.client() as c:
+        c("RPUSH", "jobs:all", *(random.randbytes(1000) for _ in range(4000)))
+        path.write_bytes(saved(redis).read_bytes())
+    return path
+
+
+@contextlib.contextmanager
+def half_imported(server, path, *flags):
+    """Gives the tool, and the part of the file that it has not had."""
+    file = path.read_bytes()
+    with server.client() as c, subprocess.Popen(
+            [BINARY, "import", "-", "--port", str(server.port), *flags], stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as tool:
+        tool.stdin.write(file[:3 << 20])
+        tool.stdin.flush()
+        wait_for("the first piece", lambda: any(c("LLEN", key) > 1 for key in c("KEYS", "*")))
+        yield tool, file[3 << 20:]
+
+
+@pytest.mark.parametrize("pattern", ["~*", "~jobs:*"])
+def test_a_key_that_a_client_writes_meanwhile_stays(queue, pattern):
+    with Server(STRICT) as server, server.client() as c:
+        c("ACL", "SETUSER", "u", "on", "nopass", "+@all", pattern)
+        with half_imported(server, queue, "--user", "u") as (tool, rest):
+            check_equal(c("RPUSH", "jobs:all", "mine"), 1)
+            said = tool.communicate(rest)[0]
+        check(tool.returncode == 1 and b"1 left out, already" in said, said)
+        check_equal((c("LRANGE", "jobs:all", 0, -1), c("DBSIZE")), ([b"mine"], 1))
+
+
+def test_a_key_is_replaced_at_once(queue):
+    with Server(STRICT) as server, server.client() as c:
+        c("RPUSH", "jobs:all", "old")
+        with half_imported(server, queue, "--replace") as (tool, rest):
+            check_equal(c("RPUSH", "jobs:all", "mine"), 2)
+            tool.communicate(rest)
+        check_equal((tool.returncode, c("LLEN", "jobs:all"), c("TTL", "jobs:all"), c("DBSIZE")),
+                    (0, 4000, -1, 1))
+
+
+def test_an_import_that_ends_half_way_leaves_nothing_for_good(queue):
+    with Server(STRICT) as server, server.client() as c:
+        with half_imported(server, queue) as (tool, _):
+            said = tool.communicate()[0]
+        check(b"ends too early" in said, said)
+        check_equal(c("DBSIZE"), 0)
+        with half_imported(server, queue) as (tool, _):
+            tool.kill()
+        left, = c("KEYS", "*")
+        check(left != b"jobs:all" and 0 < c("TTL", left) <= 86400, left)
+        check_equal(imported(server.port, queue)[0], 0)
+        check_equal((c("LLEN", "jobs:all"), c("DBSIZE")), (4000, 1))
+
+
+@pytest.mark.parametrize("accident, reason", [(("PEXPIRE", 0), b"evicted or deleted"),
+                                              (("SET", "text"), b"WRONGTYPE")])
+def test_a_value_that_has_lost_pieces_never_gets_its_name(queue, accident, reason):
+    with Server(STRICT) as server, server.client() as c:
+        with half_imported(server, queue) as (tool, rest):
+            c(accident[0], *c("KEYS", "*"), accident[1])
+            said = tool.communicate(rest)[0]
+        check(tool.returncode != 0 and reason in said, said)
+        check_equal(c("DBSIZE"), 0)
 
 
 def test_into_a_cluster_and_into_redis():
@@ -146,7 +199,7 @@ def test_a_user_who_may_not_send_pieces_sends_whole_values():
     with Redis() as redis, Server() as server, server.client() as c:
         fill(redis.port, 2)
         path, expected = saved(redis), contents(redis.port)
-        for rights in ("-@transaction", "-exec", "-xadd", "-unlink"):
+        for rights in ("-@transaction", "-exec", "-xadd", "-unlink", "-rename"):
             c("FLUSHALL")
             c("ACL", "SETUSER", "default", "+@all", rights)
             code, said = imported(server.port, path, "--replace")
@@ -163,11 +216,11 @@ def test_a_key_whose_piece_is_refused_is_deleted():
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tool:
             tool.stdin.write(file[:3 << 20])
             tool.stdin.flush()
-            wait_for("the first piece", lambda: c("XLEN", "stream") > 0)
-            c("XADD", "stream", "*", "job", "of somebody else")
+            wait_for("the first piece", lambda: c("DBSIZE") > 0)
+            c("XADD", *c("KEYS", "*"), "*", "job", "of somebody else")
             said = tool.communicate(file[3 << 20:])[0]
         check(tool.returncode == 1 and b"1 left out, refused" in said, said)
-        check_equal(c("EXISTS", "stream"), 0)
+        check_equal(c("DBSIZE"), 0)
 
 
 def test_a_server_that_follows():

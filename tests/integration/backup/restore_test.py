@@ -1,6 +1,8 @@
 """`holdfast restore` says what it would do, takes the keys of a pattern, goes on through a
 failover, and ends right when it is run again."""
+import binascii
 import contextlib
+import itertools
 import random
 import re
 import shlex
@@ -17,6 +19,9 @@ from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_e
 
 KEYS = 12_000
 ELEMENTS = 12_000  # The list has 12 MB, and so goes in pieces.
+# Until the list is whole, it has the first such name that lies in its slot.
+STAGED = next(name for name in (b"holdfast:loading:%d:list" % n for n in itertools.count())
+              if (binascii.crc_hqx(name, 0) ^ binascii.crc_hqx(b"list", 0)) % 16384 == 0)
 
 
 class Backup:
@@ -111,7 +116,7 @@ class ListTrap(Client):
         self("CLIENT", "SETNAME", "holdfast-gateway")  # A node allows only those to SELECT.
         self("SELECT", 3)
         self("LLEN", "list")
-        self.send_raw(self.encode("BLMOVE", "list", "list", "RIGHT", "RIGHT", 0) +
+        self.send_raw(self.encode("BLMOVE", STAGED, STAGED, "RIGHT", "RIGHT", 0) +
                       self.encode("CLIENT", "PAUSE", 600_000, "WRITE"))
 
     def springs(self):
@@ -237,7 +242,7 @@ def test_a_restore_that_gives_up_says_how_far_it_has_come(backup):
         port = group.ports[group.primary(60)]
         confirmed = int(re.search(rf"confirmed (\d+) of {KEYS + 2} keys", said)[1])
         check_equal(confirmed, KEYS + ask(port, 3, "EXISTS", "third"), said)
-        check('the key "list" is incomplete' in said, said)
+        check_equal(ask(port, 3, "EXISTS", "list"), 0)
         wait_for("the first node", lambda: group.shard(first)["leader"])
         run_as_printed(said)
         backup.check_restored(port)
