@@ -140,12 +140,7 @@ class RedisSource {
   void read_log();
   bool may_decide() const { return host_.shards.only()->accepts_writes(); }
   void decide(Followed whom, uint64_t last, std::string_view what);
-  bool refuse_circle();
   void connect();
-  void judge_copy(int64_t after_ms);
-  bool halt_if_data_is_lost();
-  void set_old_data_aside();
-  void remove_spent_copy();
   Target target_at(const std::string& host, uint16_t port) const;
   void watch();
   bool is_silent(int64_t seconds) const;
@@ -154,6 +149,14 @@ class RedisSource {
   void stop();
   ClientConn* client() const;
   void send(std::string_view text);
+
+  // These are in judge_copy.cc.
+  bool has_data() const;
+  bool refuse_circle();
+  void judge_copy(int64_t after_ms);
+  bool halt_if_data_is_lost();
+  void set_old_data_aside();
+  void remove_spent_copy();
 
   const RedisSourceHost host_;
   std::shared_ptr<SourceStream> stream_;
