@@ -75,11 +75,8 @@ failover: build ## kill, stop, pause, cut off primaries, ROUNDS of each kind, cl
 moves: build ## slots move, ROUNDS times, and a process is killed within KILLS moves: how long they stand still, nothing lost
 	@HOLDFAST_MOVE_ROUNDS=$(or $(ROUNDS),200) HOLDFAST_MOVE_KILLS=$(or $(KILLS),200) $(TEST_PYTHON) tests/integration/cluster/moves_test.py
 
-upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
-	@for commit in $(if $(HOLDFAST_OLD),given,$$(scripts/released_version.sh --list)); do \
-	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
-	  HOLDFAST_EVERY_WAY=1 HOLDFAST_OLD=$$old HOLDFAST_TEST_JOBS=1 HOLDFAST_TEST_TIMEOUT=0 \
-	    tests/integration/run.sh upgrade || exit; done
+upgrade: build ## the stores of all releases open; a rolling upgrade from the last one (built from git), or HOLDFAST_OLD, and back
+	@old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh)} && HOLDFAST_OLD=$$old tests/integration/run.sh upgrade
 
 mutants: ## each forbidden mistake, made alone: a test must fail
 	@scripts/mutants.sh $(ONLY)

@@ -28,7 +28,7 @@ if [ "${1:-}" = --check ]; then
 fi
 
 mapfile -t packages < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' "$(dirname "$0")/../debian/control")
-packages+=(g++ make)  # Debian's g++ brings the C library's headers, and builds the earlier releases.
+packages+=(g++ make)  # Debian's g++ brings the C library's headers.
 packages+=(patchelf)  # packaging/install.sh needs it.
 for_tests=(doctest-dev python3 python3-pytest python3-pytest-xdist python3-redis redis-server redis-tools)
 for_all_tests=(

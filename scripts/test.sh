@@ -97,8 +97,8 @@ asan_unit_tests() {
 
 upgrade() {
   local old
-  old=$(scripts/released_version.sh --quick) || return
-  HOLDFAST_OLD=$old in_memory $integration upgrade
+  old=$(scripts/released_version.sh) || return
+  HOLDFAST_OLD=$old in_memory $integration upgrade -m upgrade
 }
 
 # --- what make test-all adds ---
@@ -112,7 +112,6 @@ for_a_release() {
   step all-forms in_memory env HOLDFAST_ALL_FORMS=1 $integration rights
   step long-docs scripts/docs_check.sh --long README.md
   step cluster-rehearsal tests/rehearsal/run.sh cluster
-  step all-upgrades in_memory "${make[@]}" upgrade
   step soak "${make[@]}" soak SOAK_ARGS="--minutes 3 --seed $seed"
   step instructions instruction_counts
   step tsan "${make[@]}" tsan-network

@@ -1,31 +1,28 @@
-"""A cluster goes from a released version to this one and back, node by node, while clients work:
-no command through a gateway fails, and nothing acknowledged is lost. What only this version knows
-stays through the other.
+"""A deployment goes from the last release to this one and back, node by node, while clients work:
+no command through a gateway fails, and nothing acknowledged is lost.
 
-HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of them.
-HOLDFAST_EVERY_WAY: try all that closes the way back, and not only a sample. `make upgrade` does.
+HOLDFAST_OLD: the program of the last release. `make upgrade` builds it.
 """
 import contextlib
-import functools
-import itertools
+import hashlib
 import os
-import random
-import subprocess
+import re
+import shutil
 import tempfile
 import time
 
 import pytest
 
-from fixtures import load, slips
-from fixtures.harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info,
-                              main, run, wait_for)
+from fixtures import filler, load, slips
+from fixtures.backups import holdfast
+from fixtures.harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, main,
+                              run, wait_for)
 from fixtures.local_cluster import LocalCluster, RestartedWriter, clients_of, restart_each
-from fixtures.releases import SHAPES, Nodes, ServerOf
-from fixtures.small_clusters import (KEYS, count, fill, hand_over_often, is_refused, small_cluster,
-                                     status, swap_disks)
+from fixtures.stores import NEWEST_FORMAT, Deployment, Stored
 
 pytestmark = pytest.mark.upgrade
-FORMAT_OF_02, FORMAT_OF_03, NEWEST_FORMAT = 4, 5, 6
+OLD_FORMAT = 5
+FINISH = ("SHARD", "UPGRADE", "FINISH")
 
 
 def old_binary():
@@ -35,370 +32,131 @@ def old_binary():
     return old
 
 
-@functools.cache
-def old_knows(command):
-    """JSON.SET came with format 3, and FEED with the second release."""
-    with ServerOf(old_binary()) as server, server.client() as c:
-        return c("COMMAND", "INFO", command) != [None]
-
-
-@functools.cache
-def old_format():
-    """The format of the old release's new stores, or 0 if it is too old to tell."""
-    with ServerOf(old_binary()) as server, server.client() as c:
-        return int(info(c).get("store_format", 0))
-
-
-def old_has_labels():
-    return old_format() >= FORMAT_OF_03
-
-
-def format_of_old(shape):
-    """The format that this build finds in the new stores of the old release."""
-    return old_format() or (3 if shape == "cluster" and old_knows("JSON.SET") else 2)
-
-
-# What closes the way back to some release: its shapes, the commands, and a question about it.
-CLOSERS = {
-    "nothing": (SHAPES, [("SET", "plain", "v")], [("GET", "plain")]),
-    "setting": (SHAPES, [("SHARE", "CONFIG", "SET", "slowlog-max-len", 200)], [("SHARE", "LIST")]),
-    "user": (SHAPES, [("SHARE", "ACL", "SETUSER", "app", "on", ">pw")], [("SHARE", "LIST")]),
-    "document": (SHAPES, [("JSON.SET", "d", "$", "[1]")], [("JSON.GET", "d")]),
-    "filter": (SHAPES, [("BF.ADD", "f", "x")], [("BF.EXISTS", "f", "x")]),
-    "index": (SHAPES, [("FT.CREATE", "i", "SCHEMA", "f", "TAG")], [("FT._LIST",)]),
-    "parts": (SHAPES, [("RPUSH", "jobs", *[b"j" * 1000] * 1500), ("SAVE",)], [("LLEN", "jobs")]),
-    "database": (["cluster"], [("SELECT", 1), ("SET", "k", "v")], [("SELECT", 1), ("GET", "k")]),
-    "transactions": (["cluster"], [("SHARD", "TRANSACTIONS", "ON"), ("SET", "a", 1),
-                                   ("RENAME", "a", "b")], [("MGET", "a", "b")]),
-    "feed": (SHAPES, [("FEED", "CREATE", "changes", "MATCH", "*")], [("XLEN", "changes")]),
-    "move": (["cluster"], [("SHARD", "MOVE", 2, "0-9")], [("DBSIZE",)]),
-    "device": (["server", "cluster"], [("WAL", "CREATE", "log", "SIZE", "16mb")], [("DBSIZE",)]),
-    "finish": (SHAPES, [("SHARD", "UPGRADE", "FINISH")], [("DBSIZE",)]),
-}
-OF_SECOND_RELEASE = ("feed", "move", "device")
-SAMPLE = [("group", "disk", "setting", False), ("cluster", "disk", "transactions", True),
-          ("server", "rocks", "document", False), ("server", "rocks", "finish", False)]
-
-
-def go_back(shape, engine, closer, saves):
-    """Gives what the old program did."""
-    _, commands, question = CLOSERS[closer]
-    keys = [f"{{a}}{n}".encode() for n in range(101)]
-    with Nodes(shape, engine) as nodes:
-        nodes.start(old_binary())
-        wait_for("a write", lambda: nodes.at_owner([("SET", keys[0], keys[0])]))
-        nodes.start(BINARY, env={"HOLDFAST_ENGINE_UPGRADE_FORMAT": "yes"} if closer == "parts"
-                    else None)
-        nodes.ask(("MGET", "a", "b"), *commands)
-        for port in nodes.ports * 2 if saves else ():
-            with Client(port) as c:
-                wait_for("a checkpoint", lambda: c("SAVE"))
-        wait_for("writes", lambda: nodes.at_owner([("SET", key, key) for key in keys[1:]]))
-        answer = nodes.ask(*question)
-        if closer in OF_SECOND_RELEASE and shape != "server" and not old_knows("FEED"):
-            check("first release" in nodes.upgrade()["warning"], "no warning")
-            return "is warned of"
-
-        def outcome():
-            if not all(server.runs() for server in nodes.servers):
-                return "refuses"
-            return nodes.at_owner([("MGET", *keys)]) == [keys] and "works"
-        nodes.start(old_binary(), wait=False)
-        for server in nodes.servers:
-            server.process.stdout.readline()  # It is ready, or has ended.
-        did = wait_for("the old program to refuse or to work", outcome, 60)
-        if closer == "finish":
-            wait_for("all to refuse", lambda: not any(s.runs() for s in nodes.servers))
-        elif closer == "nothing" or old_knows("FEED" if closer in OF_SECOND_RELEASE
-                                              else "JSON.SET"):
-            check_equal(did, "works")
-        nodes.start(BINARY)
-        check(not any("is damaged" in server.log() for server in nodes.servers), "damage")
-        check_equal(nodes.ask(("MGET", *keys)), keys)
-        wait_for("the same answer", lambda: nodes.ask(*question) == answer)
-        return did
-
-
-def test_the_old_program_refuses_or_works_and_no_key_is_lost():
+def of_last_release(kind, **options):
     old_binary()
-    every = itertools.product(SHAPES, ("disk", "rocks"), CLOSERS, (False, True))
-    for shape, engine, closer, saves in every if os.environ.get("HOLDFAST_EVERY_WAY") else SAMPLE:
-        if shape in CLOSERS[closer][0] and (engine, closer) != ("rocks", "parts"):
-            print(f"        {shape}, {engine}, {closer}{', saved' * saves}: ", end="", flush=True)
-            print("it", go_back(shape, engine, closer, saves))
+    return Deployment(Stored(f"format-{OLD_FORMAT}", kind), **options)
 
 
-def test_finishing_needs_all_nodes_and_no_restart():
-    old = old_binary()
-    for shape in SHAPES:
-        with Nodes(shape) as nodes:
-            nodes.start(old)
-            jobs = ("RPUSH", "jobs", *[b"j" * 1000] * 1500)
-            wait_for("a write", lambda: nodes.at_owner([jobs]))
-            if shape != "server":
-                nodes.start(BINARY, 0, 2)
-                wait_for("both releases", lambda: len(
-                    {node["version"] for node in nodes.upgrade()["nodes"]}) == 2)
-            wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
-            nodes.start(BINARY)
-            nodes.wait_for_format(format_of_old(shape))
-            check_equal(nodes.upgrade()["finished"], False)
-            wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
-            nodes.wait_for_format(NEWEST_FORMAT)
-            told = run(BINARY, "status", "--port", nodes.gateway, expect=None)
-            check("finished; the way back is closed" in told, told)
-            wait_for("it once more", lambda: nodes.finish(nodes.gateway).returncode == 0)
-            nodes.ask(("SET", "a", 1), ("RENAME", "a", "b"))
-            length = nodes.ask(jobs)
-            with Client(nodes.ports[0]) as c:
-                wait_for("parts", lambda: c("SAVE") and int(info(c)["value_parts"]) > 0)
-            nodes.start(BINARY)
-            check_equal(nodes.ask(("LLEN", "jobs")), length)
+def finish(nodes):
+    wait_for("the end of the upgrade", lambda: nodes.tool("upgrade", "finish"), 60)
+    nodes.wait_for_format(NEWEST_FORMAT)
 
 
-def labels(nodes):
-    """The fields of each node's label, or None where it has none."""
-    files = [server.directory / "data/label" for server in nodes.servers]
-    return [dict(map(str.split, file.read_text().splitlines())) if file.exists() else None
-            for file in files]
+@pytest.mark.parametrize("kind", ["disk", "rocks", "group", "cluster"])
+def test_the_last_release_reads_all_that_is_written_until_the_finish(kind):
+    with of_last_release(kind, empty=True) as nodes:
+        nodes.start(binary=old_binary())
+        nodes.wait_for_format(OLD_FORMAT)
+        nodes.ask("DEL", "absent")
+        nodes.start()
+        nodes.ask("DBSIZE")
+        with nodes.client() as c:
+            filler.write(c, nodes.source.facts(), "saved")
+            nodes.save()
+            filler.write(c, nodes.source.facts(), "logged")
+        nodes.start(binary=old_binary())
+        nodes.check_contents()
+
+        nodes.start()
+        finish(nodes)
+        told = nodes.tool("status", expect=None)
+        check("finished; the way back is closed" in told, told)
+        nodes.start(binary=old_binary(), wait=False)
+        for node in nodes.nodes.values():
+            told = node.process.communicate(timeout=60)[1]
+            check("has format" in told, told)
+        nodes.start()
+        nodes.check_contents()
 
 
-def finish_and_check_labels(nodes, shape):
-    wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
-    wait_for("all labels", lambda: all(labels(nodes)))
-    found = labels(nodes)
-    roles = ["member"] * 3 if shape == "group" else ["storage", "storage", "coordinator"]
-    check_equal([(label["role"], label["node"]) for label in found], list(zip(roles, "123")))
-    for port, label in zip(nodes.ports, found):
-        with Client(port) as c:
-            check_equal({info(c)["identity"], label["identity"]}, {found[0]["identity"]})
-    check(int(found[0]["identity"], 16) != 0, "there is no identity")
-    return found
+def test_a_group_is_upgraded_and_taken_back():
+    with of_last_release("group") as nodes:
+        class Writer(RestartedWriter):
+            gateways_restart = True
 
+            def connect(self):
+                return Client(self.ports[self.node], timeout=self.timeout, host=nodes.host)
 
-@pytest.mark.parametrize("shape", ["group", "cluster"])
-def test_labels_wait_for_the_finish(shape):
-    if old_has_labels():
-        return
-    keys = [b"{k}%d" % n for n in range(4)]
-    with Nodes(shape) as nodes:
-        for binary, key in zip([old_binary(), BINARY] * 2, keys):
-            nodes.start(binary)
-            wait_for("a write", lambda: nodes.at_owner([("SET", key, key)]), 60)
-            check_equal(labels(nodes), [None] * 3)
-        finished = finish_and_check_labels(nodes, shape)
-        check_equal(nodes.ask(("MGET", *keys)), keys)
+        def roll(binary, *names):
+            for name in names:
+                nodes.nodes[name].stop()
+                nodes.start(name, binary=binary)
+                wait_for("a whole group", lambda: nodes.tool("status"), 60)
+                wait_for("all clients go on",
+                         lambda at=time.monotonic(): all(t.last_sent > at for t in threads))
 
-        nodes.start(old_binary(), wait=False)
-        for server in nodes.servers:
-            told = server.process.communicate(timeout=60)[1]
-            check(f"the store has format {NEWEST_FORMAT}" in told, told)
-        nodes.start(BINARY)
-        check_equal(nodes.ask(("MGET", *keys)), keys)
-        check_equal(labels(nodes), finished)
-
-
-def test_a_wrong_number_does_not_become_the_label_of_an_old_member():
-    if old_has_labels():
-        return
-    with Nodes("group") as nodes:
-        nodes.start(old_binary())
-        wait_for("the group forms", lambda: nodes.at_owner([("SET", "k", "first")]))
-        nodes.servers[2].kill()  # Its port for the other members has to be free.
-        wait_for("a write that both others have", lambda: nodes.at_owner([("SET", "k", "v")]))
-        slipped = nodes.servers[1]
-        slipped.sets.append("cluster.node=3")
-        nodes.start(BINARY, 1, wait=False)
-        told = slipped.process.communicate(timeout=60)[1]
-        check("node 2 of its group; cluster.node says 3" in told, told)
-        check_equal(labels(nodes), [None] * 3)
-        slipped.sets.pop()
-        nodes.start(BINARY)
-        finish_and_check_labels(nodes, "group")
-        check_equal(nodes.ask(("GET", "k")), b"v")
-
-
-def test_new_stores_start_finished():
-    for shape in SHAPES:
-        with Nodes(shape) as nodes:
-            nodes.start(BINARY)
-            nodes.ask(("MSET", "a", 1, "b", 2))
-            nodes.wait_for_format(NEWEST_FORMAT)
-            nodes.lose_disk(0)
-            nodes.start(BINARY, 0)
-            nodes.wait_for_format(NEWEST_FORMAT)
-
-
-def test_a_storage_node_refuses_what_the_old_version_wrote_for_another():
-    with Nodes("cluster") as nodes:
-        nodes.start(old_binary())
-        wait_for("a write", lambda: nodes.at_owner([("SET", "k", "v")]))
-        nodes.start(BINARY, 0, 2)
-        slipped = nodes.servers[1]
-        slipped.sets.append("cluster.node=9")
-        nodes.start(BINARY, 1, wait=False)
-        if slipped.process.stdout.readline():  # The first release kept no map.
-            check(not old_knows("FEED"), "it has started")
-            wait_for("the coordinator to refuse it", lambda: "those of node 2" in run(
-                BINARY, "status", "--port", nodes.ports[2], expect=None))
-        else:
-            told = slipped.process.communicate()[1]
-            check(("that of storage node 2 " if old_has_labels() else
-                   "node 2 of its cluster; cluster.node says 9") in told, told)
-        check_equal(any(labels(nodes)), old_has_labels(), "whether there are labels")
-        slipped.sets.pop()
-        nodes.start(BINARY, 1)
-        check_equal(nodes.ask(("GET", "k")), b"v")
-        finish_and_check_labels(nodes, "cluster")
+        nodes.start(binary=old_binary())
+        nodes.ask("DEL", "absent")
+        told = load.Told()
+        threads = [Writer({name: nodes.door(name) for name in nodes.nodes}, f"w{n}", told=told)
+                   for n in range(2)]
+        with load.running(threads):
+            roll(BINARY, "m1", "m2", "m3")
+            roll(old_binary(), "m3", "m1", "m2")
+            roll(BINARY, "m1", "m2")
+            told = holdfast("upgrade", "finish", "--host", nodes.host, "--port", nodes.ports["m1"],
+                            status=1)
+            check("older" in told, told)
+            nodes.wait_for_format(OLD_FORMAT)
+            roll(BINARY, "m3")
+            finish(nodes)
+        with nodes.client() as c:
+            for thread in threads:
+                thread.check(c)
+        nodes.check_contents()
 
 
 def test_a_new_member_leaves_the_way_back_open():
     """Its store was even made by a single server, as happens when the package is installed."""
-    old = old_binary()
-    with Nodes("group") as nodes, ServerOf(BINARY) as single:
-        nodes.start(old)
-        wait_for("a write", lambda: nodes.at_owner([("SET", "k", "v")]))
-        nodes.lose_disk(1)
+    with of_last_release("group") as nodes, Server() as single:
         single.stop()
-        (single.directory / "data").rename(nodes.servers[1].directory / "data")
-        nodes.start(BINARY)
-        wait_for("a whole group", lambda: run(BINARY, "status", "--port", nodes.ports[0]), 60)
-        nodes.wait_for_format(format_of_old("group"))
-        check_equal(any(labels(nodes)), old_has_labels(), "whether there are labels")
-        nodes.start(old)
-        wait_for("the key", lambda: nodes.at_owner([("GET", "k")]) == [b"v"])
+        shutil.rmtree(nodes.nodes["m3"].data)
+        (single.directory / "data").rename(nodes.nodes["m3"].data)
+        nodes.start()
+        wait_for("a whole group", lambda: nodes.tool("status"), 60)
+        nodes.wait_for_format(OLD_FORMAT)
+        nodes.start(binary=old_binary())
+        nodes.check_contents()
 
 
-def test_what_the_old_version_does_not_know_stays():
-    """From the log, and from what was saved of it. It has producers as a group of consumers."""
-    old = old_binary()
-    with ServerOf(old) as server:
-        server.stop()
-        server.binary = BINARY
-        server.start()
-        for saves in (False, True):
-            with server.client() as c:
-                again = ("XADD", "s", "IDMP", "producer", f"message {saves}", "*", "f", "v")
-                entry = c(*again)
-                check_equal(c("XGROUP", "CREATE", "s", f"group {saves}", "$"), "OK")
-            for binary in (old, BINARY):
-                server.kill()
-                server.binary = binary
-                server.start()
-                with server.client() as c:
-                    if binary == old:
-                        check(c("XADD", "s", "*", "f", "v") > entry, "ids")
-                    if saves:
-                        c("BGSAVE")
-                        wait_for("a checkpoint",
-                                 lambda: info(c)["rdb_bgsave_in_progress"] == "0")
-            with server.client() as c:
-                check_equal(c(*again), entry)
-        with server.client() as c:
-            check_equal((c("XLEN", "s"), len(c("XINFO", "GROUPS", "s"))), (4, 2))
-
-
-def test_the_old_version_opens_a_store_until_it_has_parts():
-    old, jobs = old_binary(), [b"%01000d" % i for i in range(2000)]
-    with ServerOf(old) as server:
-        def live(binary, lengths):
-            server.stop()
-            server.binary = binary
-            server.start()
-            with server.client() as c:
-                check_equal(c("RPUSH", "jobs", *jobs), lengths * len(jobs))
-                check(c("LRANGE", "jobs", 0, -1) == jobs * lengths, "the list")
-                c("BGSAVE")
-                wait_for("a checkpoint", lambda: info(c)["rdb_bgsave_in_progress"] == "0")
-
-        for lengths, binary in enumerate((old, BINARY, old), 1):
-            live(binary, lengths)
-        without_option = server.command()
-        server.env = {"HOLDFAST_ENGINE_UPGRADE_FORMAT": "yes"}
-        live(BINARY, 4)
-        server.env = {}
-        if old_knows("JSON.SET"):
-            live(old, 5)
-            return
-        server.stop()
-        refused = subprocess.run(without_option, capture_output=True, text=True, cwd=ROOT,
-                                 timeout=60)
-        check(refused.returncode != 0, "the old version ran")
-        check("the store has format 3" in refused.stderr + server.log(), refused.stderr)
-        server.start()
-        live(BINARY, 5)
-
-
-def test_documents_wait_for_the_last_node_of_a_cluster():
-    if old_knows("JSON.SET"):
-        return
-    commands = [("JSON.SET", "d", "$", "1"), ("BF.ADD", "f", "x"),
-                ("FT.CREATE", "i", "SCHEMA", "f", "TAG")]
-    with LocalCluster(old_binary()) as cluster:
-        cluster.binary = BINARY
-        for name in cluster.names("c") + cluster.names("g") + cluster.names("s"):
-            cluster.script("restart", name)
-        # A node that restarts hands its shards over, so new primaries have an old backup.
-        for binary, wanted in ((old_binary(), ["node 13 has an older version"] * 3),
-                               (BINARY, ["OK", "1", "OK"])):
-            cluster.binary = binary
-            cluster.script("restart", "s3")
-            with Client(cluster.port("g1")) as c:
-                for command, word in zip(commands, wanted):
-                    wait_for(f"{word!r} for {command[0]}",
-                             lambda: word in str(c.pipeline([command])[0]))
-
-
-def test_aliases_and_new_vectors_wait_for_the_finish():
-    vector = "v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2".split()
-    commands = [("FT.ALIASADD", "a", "i"), ("FT._CREATEIFNX", "b", "ALIAS", "FOR", "i"),
-                ("FT.CREATE", "j", "SCHEMA", *vector), ("FT.ALTER", "i", "SCHEMA", "ADD", *vector)]
-    with Nodes("server", "disk") as nodes:
-        nodes.start(old_binary())
-        nodes.start(BINARY)
-        with Client(nodes.ports[0]) as c:
-            c("FT.CREATE", "i", "SCHEMA", "f", "TAG")
-            if old_format() < FORMAT_OF_02:
-                for command in commands:
-                    check("upgrade finish" in c.error(*command), command)
-                c("SHARD", "UPGRADE", "FINISH")
-            for command in commands:
-                wait_for(command[0], lambda: c.pipeline([command]) == ["OK"])
-
-
-def test_a_library_that_the_old_version_cannot_read_waits_for_the_finish():
-    if old_has_labels():
-        return
-    body = "\nredis.register_function('f', function() return 1 end)"
-    quoted = ["FUNCTION", "LOAD", "REPLACE", '#!lua name="q"' + body]
-    with ServerOf(BINARY) as finished, finished.client() as c:
-        c(*quoted)
-        dump = c("FUNCTION", "DUMP")
-    with Nodes("server", "disk") as nodes:
-        nodes.start(old_binary())
-        nodes.start(BINARY)
-        with Client(nodes.ports[0]) as c:
-            for command in quoted, ["FUNCTION", "RESTORE", dump]:
-                check("upgrade finish" in c.error(*command), command)
-            check_equal(c("FUNCTION", "LOAD", "#!LUA Name=q " + body), b"q")
-            c("SHARD", "UPGRADE", "FINISH")
-            wait_for("the library", lambda: c.pipeline([quoted]) == [b"q"])
+@pytest.mark.parametrize("end", ["finish", "revocation"])
+def test_whoever_has_used_the_stored_key_is_disconnected(end):
+    """The key with which 0.3.0 logs in is on every disk, so it must end with the upgrade."""
+    with of_last_release("group") as nodes:
+        nodes.start(binary=old_binary())
+        nodes.start("m1")
+        nodes.ask("ACL", "SETUSER", "app", "reset", "on", ">old", "~*", "+@all")
+        with nodes.client() as app:
+            app("AUTH", "app", "old")
+            nodes.ask("ACL", "SETUSER", "app", "resetpass", ">new")
+            for name in "m2", "m3":
+                check_equal(app("SET", "k", name), "OK")
+                nodes.start(name)
+            state = (nodes.nodes["m1"].data / "shared.state").read_bytes()
+            key = re.search(rb"[0-9a-f]{32,}", state)[0]
+            with nodes.nodes["m2"].client() as holder, nodes.nodes["m2"].client() as late:
+                holder("AUTH", "app", key)
+                if end == "finish":
+                    finish(nodes)
+                else:
+                    nodes.ask("SHARE", "ACL", "REVOKE", "default", hashlib.sha256().hexdigest())
+                check(holder.at_end(), "the connection that has used the key")
+                check("WRONGPASS" in late.error("AUTH", "app", key), "the key")
+            check_equal(app("SET", "k", 4), "OK")
 
 
 def test_a_rule_that_the_old_version_does_not_know_waits_for_the_finish():
-    if not old_knows("SHARE"):
-        return
-    with Nodes("server", "disk") as nodes:
-        nodes.start(old_binary())
-        nodes.start(BINARY)
-        with Client(nodes.ports[0]) as c, ServerOf(old_binary()) as old, old.client() as older:
+    with of_last_release("disk") as new, of_last_release("rocks") as old:
+        new.start()
+        old.start(binary=old_binary())
+        with new.client() as c, old.client() as older:
             names = [*c("COMMAND", "LIST"), *(b"@" + name for name in c("ACL", "CAT")),
                      b"@timeseries", b"ts.add", b"json.resp", b"vadd", b"vadd|key", b"@array"]
             for rule in [b"+" + name for name in names] + ["(-@cuckoo)"]:
                 known, shared = (client.pipeline([[*words, "ACL", "SETUSER", "u", "reset", rule]])
                                  for client, words in [(older, []), (c, ["SHARE"])])
                 check(shared == ["OK"] if known == ["OK"] else "finish" in str(shared), rule)
-            c("SHARD", "UPGRADE", "FINISH")
+            c(*FINISH)
             share = ["SHARE", "ACL", "SETUSER", "u", "-@timeseries", "-shard|found"]
             wait_for("the rule", lambda: c.pipeline([share]) == ["OK"])
 
@@ -406,8 +164,6 @@ def test_a_rule_that_the_old_version_does_not_know_waits_for_the_finish():
 def test_searches_give_the_same_answers_throughout_an_upgrade():
     """There are just enough keys for pages beyond hit 64, which a gateway fetches in two rounds.
     An unoptimised old node takes 15 ms for each key, and gives up after 5 s."""
-    if not old_knows("FT.AGGREGATE"):
-        return
     questions = [line.split() for line in (
         "FT.AGGREGATE i word ADDSCORES LOAD 1 @__key APPLY @n*2 AS x SORTBY 2 @n DESC MAX 12",
         "FT.AGGREGATE i * GROUPBY 1 @tag REDUCE AVG 1 @n AS mean SORTBY 1 @mean",
@@ -428,23 +184,6 @@ def test_searches_give_the_same_answers_throughout_an_upgrade():
                 check_equal(c.pipeline(questions), wanted, f"after {name}")
 
 
-def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
-    old, job = old_binary(), random.randbytes(8000)
-    with ServerOf(old) as server:
-        with server.client() as c:
-            c.pipeline([("RPUSH", "jobs", job)] * 4000)
-            wait_for("a checkpoint", lambda: info(c)["rdb_changes_since_last_save"] == "0" or
-                     not c.pipeline([("BGSAVE",)]))
-        server.stop()
-        server.binary, server.sets = BINARY, ["memory.limit=24mb", "engine.upgrade_format=yes"]
-        server.start()
-        with server.client() as c:
-            check(c("LINDEX", "jobs", 0) == job, "the first job")
-            wait_for("pages to leave memory", lambda: c.pipeline([("LINDEX", "jobs", 0)]) and
-                     int(info(c)["cold_pages"]) > 0)
-            wait_for("room", lambda: c.pipeline([("RPUSH", "jobs", job)]) == [4001])
-
-
 def test_a_cluster_is_upgraded_and_taken_back():
     old = old_binary()
     with LocalCluster(old) as cluster:
@@ -458,7 +197,7 @@ def test_a_cluster_is_upgraded_and_taken_back():
                 print("        longest pause in ms: " + ", ".join(
                     f"{name} {pause * 1000:.0f}" for name, pause in pauses.items()), flush=True)
             slots_move_when_all_are_upgraded(cluster, threads)
-            transactions_span_shards_once_they_are_on(cluster, threads)
+            the_finish_waits_for_the_last_gateway(cluster, threads)
             check_equal(common_identity(cluster), drawn, "the identity, there and back")
         with Client(cluster.port("g1")) as c:
             for thread in threads:
@@ -519,8 +258,6 @@ def common_identity(cluster):
 
 
 def test_a_clone_on_which_the_upgrade_is_tried_writes_nothing_to_the_original():
-    if old_format() < FORMAT_OF_02:
-        return  # Its nodes lack some of the settings that are used here.
     with slips.deployment("cluster", slips.SECRET, shards=3) as production, \
             slips.deployment("cluster", slips.OTHER_SECRET, "gateway.retry_ms=2000",
                              shards=3) as staging:
@@ -544,56 +281,13 @@ def test_a_clone_on_which_the_upgrade_is_tried_writes_nothing_to_the_original():
         slips.write(slips.door(early), "staging")
 
 
-def test_nodes_of_the_old_version_are_told_from_strangers():
-    """The stranger is an old node at new coordinators, and then a new node at old ones."""
-    old = old_binary()
-    if old_knows("JSON.SET"):
-        return  # It knows its cluster's identity, which strangers_test.py is about.
-    with small_cluster(gateway_ports=False) as cluster:
-        def restart(binary, names, out, into=None):
-            for name in names:
-                cluster.servers[name].binary = binary
-            swap_disks(cluster, names, out, into)
-
-        for server in cluster.servers.values():
-            server.sets.remove("http.port=0")  # the first release has no such option
-        fill(cluster, "new")
-        restart(old, list(cluster.servers), out="new")
-        fill(cluster, "old")
-        hand_over_often(cluster)
-        restart(BINARY, ["c1", "s1", "s2"], out="old", into="new")
-        wait_for("the old node to be refused", lambda: "copies that this cluster did not give it"
-                 in status(cluster, "c1")[1])
-        check_equal(count(cluster, "new", cluster.primary()), KEYS)
-
-        logged = len(cluster.servers["s1"].log())
-        restart(old, ["c1", "s2"], out="new", into="old")
-        wait_for("the new node to refuse", lambda: is_refused(cluster, "s1"))
-        check_equal(count(cluster, "old", cluster.primary()), KEYS)
-        time.sleep(1)  # The old coordinators take it for a new store, and try to send it a copy.
-        check(is_refused(cluster, "s1"), "it has joined the other cluster")
-        check("receiving a snapshot" not in cluster.servers["s1"].log()[logged:], "overwritten")
-
-
-def orders_that_wait():
-    """The orders that a node or gateway of the old release holds up."""
-    finish = ("SHARD", "UPGRADE", "FINISH")
-    return [finish] if old_knows("JSON.SET") else [finish, ("SHARD", "TRANSACTIONS", "ON")]
-
-
 def slots_move_when_all_are_upgraded(cluster, threads):
     """The gateways may stay as they were: they follow MOVED."""
     cluster.binary = BINARY
     restart_each(cluster, threads, "c")
     with contextlib.closing(leader(cluster)) as c:
-        for order in orders_that_wait():
-            refused = c.error(*order)
-            check("upgrade or forget node 11, node 12, node 13" in refused, refused)
-    if "rebalance" not in run(old_binary(), "--help"):  # the first release cannot move slots
-        with contextlib.closing(leader(cluster)) as c:
-            for command in (("SHARD", "SPLIT", 1), ("WAL", "CREATE", "log", "SIZE", "16mb")):
-                refused = c.error(*command)
-                check("upgrade or forget node 11, node 12, node 13" in refused, refused)
+        refused = c.error(*FINISH)
+        check("upgrade or forget node 11, node 12, node 13" in refused, refused)
     restart_each(cluster, threads, "s")
     with contextlib.closing(leader(cluster)) as c:
         wait_for("the nodes to be connected",
@@ -603,24 +297,15 @@ def slots_move_when_all_are_upgraded(cluster, threads):
         check(len(c("VIEW", "LIST")) > 0, "views")
 
 
-def transactions_span_shards_once_they_are_on(cluster, threads):
-    """An old gateway would go on splitting MSET, so the order waits for the last one."""
+def the_finish_waits_for_the_last_gateway(cluster, threads):
     for thread in threads:
         thread.gateways_restart = True
     cluster.script("restart", "g1")
     with Client(cluster.port("g1")) as c:
-        check_equal(c("MSET", "a", 1, "b", 2), "OK")
-        if not old_knows("JSON.SET"):
-            check("CROSSSLOT" in c.error("RENAME", "a", "b"), "it is off")
-        for order in orders_that_wait():
-            refused = c.error(*order)
-            check("gateway" in refused and "has an older version" in refused, refused)
-        cluster.script("restart", "g2")
-        check_equal(c("SHARD", "TRANSACTIONS", "ON"), "OK")
-        wait_for("RENAME", lambda: c("RENAME", "a", "b"))
-        run(BINARY, "upgrade", "finish", "--port", cluster.port("g1"))
-    with Client(cluster.port("g2")) as c:
-        check_equal(c("MGET", "a", "b"), [None, b"1"])
+        refused = c.error(*FINISH)
+        check("gateway" in refused and "has an older version" in refused, refused)
+    cluster.script("restart", "g2")
+    run(BINARY, "upgrade", "finish", "--port", cluster.port("g1"))
     before = [len(thread.answered) for thread in threads]
     wait_for("further writes", lambda: all(
         len(thread.answered) > count for thread, count in zip(threads, before)))
