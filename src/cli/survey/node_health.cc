@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "node/info_reply.h"
 #include "server/metrics/info_sections.h"

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import BINARY, Server, base_port, check, check_equal, main, wait_for
+from fixtures.harness import BINARY, Server, base_port, check, check_equal, main, run, wait_for
 from fixtures.importing import FOLLOWS, Import, imported, url_of
 from fixtures.local_cluster import LocalCluster
 from fixtures.reference import Redis
@@ -78,11 +78,14 @@ def test_an_import_that_follows_waits_for_its_source_to_start():
 
 def test_a_program_that_hangs_is_named(tmp_path):
     program = tmp_path / "hangs"
-    program.write_text("#!/bin/sh\nsleep 100\n")
+    program.write_text("#!/bin/sh\nwhile sleep 0.1; do :; done\n")
     program.chmod(0o755)
     with base_port() as port, Tool(tmp_path, "cluster", "start", "--dir", tmp_path / "cluster",
                                    "--program", program, "--base-port", port) as tool:
-        tool.says(f"gave up waiting for the options of {program}")
+        try:
+            tool.says("waiting for the cluster to serve: g1 is starting")
+        finally:
+            run(BINARY, "cluster", "stop", "--dir", tmp_path / "cluster")
 
 
 def test_a_node_that_does_not_stop_is_named(tmp_path):
