@@ -9,12 +9,14 @@
 
 namespace holdfast {
 
+// This release writes only the last two. It reads the others, and migrates such an *old* store to
+// kOf03 before it uses it (docs/internals/BELONGING.md, "Old stores").
 enum class StoreFormat : uint8_t {
   kAnyRelease = 2,
-  kLastOf01 = 3,  // The store needs 0.1.0 of revision 82fd054, or a later release.
-  kOf02 = 4,      // The upgrade to 0.2.0 is finished.
-  kOf03 = 5,      // The upgrade to 0.3.0 is finished.
-  kOf04 = 6,      // The upgrade to 0.4.0 is finished.
+  kLastOf01 = 3,
+  kOf02 = 4,
+  kOf03 = 5,
+  kOf04 = 6,  // The upgrade to 0.4.0 is finished.
 };
 inline constexpr StoreFormat kNewestFormat = StoreFormat::kOf04;
 

@@ -53,17 +53,7 @@ bool ClusterCore::take_in_single() {
 void ClusterCore::bootstrap() {
   if (!wished_.shards.empty()) return;
   place_first_shards();
-  if (wished_.shards.empty()) return;
-  const auto all_among = [this](const std::set<NodeId>& who) {
-    const auto knows = [&who](NodeId node) { return who.contains(node); };
-    return !who.empty() && std::ranges::all_of(voters_, knows) &&
-           std::ranges::all_of(gateways_, knows) &&
-           std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
-  };
-  wished_.transactions = all_among(know_transactions_);
-  for (const auto& [format, readers] : readers_) {
-    if (all_among(readers)) wished_.format = format;
-  }
+  if (!wished_.shards.empty() && may_finish_upgrade().ok()) wished_.format = kNewestFormat;
 }
 
 // Shards on as many nodes as there are, each node with about as many copies and primaries. Nothing

@@ -64,6 +64,11 @@ void ClusterCore::lead(ClusterMap map, int64_t now_ns, Actions* actions) {
   note_own_place();
   for (const ClusterShard& shard : map_.shards) start_over(shard);
   actions->emplace_back(Publish{});
+  if (!map_.is_old()) return;
+  wished_.format = StoreFormat::kOf03;
+  wish("the map of an older release is migrated");
+  keep_identity();
+  propose(actions);
 }
 
 // Forgets all that is under way for the shard, and goes on from its record.
@@ -234,10 +239,6 @@ void ClusterCore::move_slots() {
   wish(moves_.begin_moves(&wished_, balancer_.wish(), now_));
   end_shards();
   if (!moves_.waits_for().empty()) waits(moves_.waits_for());
-  for (const NodeRecord& node : map_.nodes) {
-    if (know_moves_.contains(node.id) || !alive(node.id, options_.suspect_ns)) continue;
-    waits(of_node(node.id) + " runs a version that cannot move slots: upgrade it");
-  }
 }
 
 // A change that is refused, as when too few nodes are up, is tried again at the next look.

@@ -109,17 +109,13 @@ class ClusterCore {
   void busy(const Member& from, int64_t now_ns);
   // The connection to a node broke.
   void link_lost(NodeId node, int64_t now_ns);
-  // The coordinators that have a vote, and which nodes are connected and know moves. With this one.
-  void know_moves(std::vector<NodeId> voters, std::set<NodeId> nodes);
-  // The connected nodes that know devices, and those that know cross-shard transactions.
-  void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
-  void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
-  // `readers` names the nodes that can read each format. `gateways` are connected, and run in
-  // processes of their own.
-  void know_formats(std::map<StoreFormat, std::set<NodeId>> readers, std::vector<NodeId> gateways) {
-    readers_ = std::move(readers);
-    gateways_ = std::move(gateways);
-  }
+  struct Peers {
+    std::vector<NodeId> voters = {};    // of the coordinators
+    std::vector<NodeId> gateways = {};  // that are connected, and run in processes of their own
+    // The newest format that each connected node can read, this one included.
+    std::map<NodeId, StoreFormat> readable = {};
+  };
+  void know_peers(Peers peers) { peers_ = std::move(peers); }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
   void receive(const Message& message, int64_t now_ns, Actions* actions);
   void decided(int64_t now_ns, Actions* actions);
@@ -146,8 +142,7 @@ class ClusterCore {
   // Each of its nodes reports, or is named as gone for good. Refused where that may lose what was
   // acknowledged.
   Status recover(const std::vector<NodeId>& gone, int64_t now_ns, Actions* actions);
-  // Of shards and their slots. The first that changes something needs nodes that all know moves;
-  // from then on none can go back to a version that does not.
+  // Of shards and their slots.
   Result<uint64_t> carry_out(const ShardOrder& order, int64_t now_ns, Actions* actions);
 
   const ClusterMap& map() const { return map_; }
@@ -239,8 +234,7 @@ class ClusterCore {
   void move_slots();
   void reshape(const ShardOrder& order);
   void end_shards();
-  Status all_know(const std::set<NodeId>& who, std::string_view what,
-                  const std::vector<NodeId>& but) const;
+  Status may_finish_upgrade() const;
   // cluster_watch.cc
   bool is_cut(NodeId one, NodeId other) const;
   // Why that copy could not help to commit a write now; empty: it could.
@@ -257,7 +251,6 @@ class ClusterCore {
   bool learners_on_their_way();
   std::string lacking_copies() const;
   void waits(const std::string& why);
-  Status all_and_gateways_know(const std::set<NodeId>& who, std::string_view what) const;
   bool keeps_data_already() const;
   bool take_in_single();
   // cluster_recovery.cc
@@ -307,10 +300,7 @@ class ClusterCore {
   int64_t copies_planned_ns_ = 0;
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
-  std::vector<NodeId> voters_;  // of the coordinators
-  std::set<NodeId> know_moves_, know_devices_, know_transactions_;
-  std::map<StoreFormat, std::set<NodeId>> readers_;
-  std::vector<NodeId> gateways_;
+  Peers peers_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
   int64_t asked_ns_ = 0;
   bool recovering_ = false;  // what is proposed was made from it

@@ -152,71 +152,44 @@ Status ClusterCore::forget(NodeId node, int64_t now_ns, Actions* actions) {
   return {};
 }
 
-void ClusterCore::know_moves(std::vector<NodeId> voters, std::set<NodeId> nodes) {
-  voters_ = std::move(voters);
-  know_moves_ = std::move(nodes);
-}
-
-Status ClusterCore::all_know(const std::set<NodeId>& who, std::string_view what,
-                             const std::vector<NodeId>& but) const {
+Status ClusterCore::may_finish_upgrade() const {
   std::string missing;
-  const auto look = [&](NodeId node, const char* kind) {
-    if (who.contains(node) || std::ranges::find(but, node) != but.end()) return;
-    missing += (missing.empty() ? "" : ", ") + std::string(kind) + " " + std::to_string(node);
+  const auto is_behind = [this](NodeId node) {
+    return !peers_.readable.contains(node) || peers_.readable.at(node) < kNewestFormat;
   };
-  for (const NodeId node : voters_) look(node, "coordinator");
-  for (const NodeRecord& node : map_.nodes) look(node.id, "node");
-  if (missing.empty()) return {};
-  return Status::unavailable(std::string(what) +
-                             " only when all nodes are connected and up to date: start, "
-                             "upgrade or forget " +
-                             missing);
-}
-
-Status ClusterCore::all_and_gateways_know(const std::set<NodeId>& who,
-                                          std::string_view what) const {
-  if (Status status = all_know(who, what, {}); !status.ok()) return status;
-  for (const NodeId gateway : gateways_) {
-    if (who.contains(gateway)) continue;
-    return Status::unavailable("gateway " + std::to_string(gateway) +
-                               " has an older version: upgrade or stop it first");
+  const auto look = [&](NodeId node, const std::string& kind) {
+    if (is_behind(node)) missing += (missing.empty() ? "" : ", ") + kind + std::to_string(node);
+  };
+  for (const NodeId node : peers_.voters) look(node, "coordinator ");
+  for (const NodeRecord& node : wished_.nodes) look(node.id, "node ");
+  if (!missing.empty()) {
+    return Status::unavailable(
+        "an upgrade can be finished only when all nodes are connected and up to date: start, "
+        "upgrade or forget " +
+        missing);
   }
-  return {};
+  const auto gateway = std::ranges::find_if(peers_.gateways, is_behind);
+  if (gateway == peers_.gateways.end()) return {};
+  return Status::unavailable("gateway " + std::to_string(*gateway) +
+                             " has an older version: upgrade or stop it first");
 }
 
 Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns, Actions* actions) {
   passed(now_ns);
   if (Status status = may_propose(); !status.ok()) return status;
-  Places places{able_nodes(), options_.replicas, options_.coordinators, voters_, know_moves_};
-  for (const auto& [id, heard] : nodes_) {  // those of older versions, too
+  Places places{able_nodes(), options_.replicas, options_.coordinators, peers_.voters, {}};
+  for (const auto& [id, format] : peers_.readable) places.connected.insert(id);
+  for (const auto& [id, heard] : nodes_) {
     if (alive(id, options_.down_ns)) places.connected.insert(id);
   }
   ClusterMap next = wished_;
   std::string why;
   const Result<uint64_t> answer = holdfast::carry_out(order, places, &next, &why);
   if (!answer.ok() || next == wished_) return answer;
-  if (std::holds_alternative<MakeDevice>(order)) {
-    const Status status = all_know(know_devices_, "WAL devices and volumes can be made", {});
-    if (!status.ok()) return status;
-  }
-  const bool finishes = std::holds_alternative<FinishUpgrade>(order);
-  const bool allows_transactions = finishes || std::holds_alternative<AllowTransactions>(order);
-  if (allows_transactions) {
-    const Status status =
-        finishes ? all_and_gateways_know(readers_[kNewestFormat], "an upgrade can be finished")
-                 : all_and_gateways_know(know_transactions_, "transactions can span shards");
-    if (!status.ok()) return status;
-  }
   const auto* rescue = std::get_if<RescueShard>(&order);
-  if (!next.elastic && !allows_transactions) {
-    std::vector<NodeId> gone;
-    if (const auto* lose = std::get_if<LoseShard>(&order)) gone = lose->nodes;
-    if (rescue != nullptr) gone = rescue->nodes;
-    if (const auto* remove = std::get_if<RemoveCoordinator>(&order)) gone = {remove->node};
-    // Such a format is set only when all nodes know moves, so those that are down know them too.
-    const Status status =
-        next.allows(StoreFormat::kOf02) ? Status() : all_know(know_moves_, "slots can move", gone);
-    if (!status.ok()) return status;
+  if (std::holds_alternative<FinishUpgrade>(order)) {
+    if (Status status = may_finish_upgrade(); !status.ok()) return status;
+  } else if (!next.elastic) {
     next.elastic = true;
     for (ClusterShard& shard : next.shards) {
       const View& view = shard.record.active;
@@ -245,10 +218,10 @@ std::vector<Problem> ClusterCore::problems(int64_t now_ns) const {
     found.push_back({of_node(node.id), of_node(node.id) + " (" + node.resp_address + ") is down"});
   }
   for (const GroupMember& coordinator : map_.coordinators) {
-    if (std::ranges::find(voters_, coordinator.node) != voters_.end()) continue;  // others tell
+    if (std::ranges::contains(peers_.voters, coordinator.node)) continue;  // others tell
     const std::string name = "coordinator " + coordinator.text();
     std::string what = name;
-    what += know_moves_.contains(coordinator.node)
+    what += peers_.readable.contains(coordinator.node)
                 ? " has no vote yet: if it gets none within seconds, stop it and start it with an "
                   "empty data.dir, or COORDINATOR REMOVE "
                 : " has not come: start it with an empty data.dir, or COORDINATOR REMOVE ";

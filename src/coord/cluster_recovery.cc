@@ -92,6 +92,7 @@ Status ClusterCore::recover(const std::vector<NodeId>& gone, int64_t now_ns, Act
     shard.record = std::move(record.value());
   }
   map.identity = identity.value();
+  map.format = std::max(map.format, StoreFormat::kOf03);
   map.revision += kUnseen;
   map.last_number += kUnseen;
   // These coordinators may be others. A list that was ever changed must stay in the map, because

@@ -48,8 +48,7 @@ void ClusterCore::forget_strangers() {
   if (are_strangers(told_.identity, left.value())) told_ = {};
 }
 
-// A new cluster gets its identity together with its shards, and one that an older version has made
-// gets it as soon as this version leads.
+// A new cluster gets its identity together with its shards, and an old one with its migration.
 void ClusterCore::keep_identity() {
   if (wished_.shards.empty() || wished_.identity != 0 || options_.new_identity == 0) return;
   wished_.identity = options_.new_identity;

@@ -77,6 +77,10 @@ void Coordinator::look_at_group() {
     act(actions);
   }
   if (!core_.leading()) follow();
+  // Another leader would draw another identity than one that was only proposed.
+  if (peers_.cluster_identity() == 0 && !core_.leading() && followed_ <= shard_.commit_seq()) {
+    peers_.set_cluster_identity(core_.map().identity);
+  }
   if (to_log_) log_proposal();
   while (logged_ != 0 && (shard_.commit_seq() >= logged_ || mutant(Mutant::kActOnProposal))) {
     logged_ = 0;
@@ -94,8 +98,7 @@ void Coordinator::follow() {
   if (changed == followed_) return;
   core_.follow(stored_map());
   followed_ = changed;
-  encoded_.clear();
-  if (peers_.cluster_identity() == 0) peers_.set_cluster_identity(core_.map().identity);
+  encoded_ = {};
   note_decision();
 }
 
@@ -105,8 +108,7 @@ void Coordinator::receive(const Message& message) {
   if (const auto* report = std::get_if<NodeReport>(&message.body)) {
     const NodeId node = message.from.node;
     core_.report(message.from, *report, now_ns(), &actions, peers_.link(node)->cluster_identity());
-    // A node that was upgraded has the newest map, but not the identity.
-    const bool lacks = report->revision < core_.map().revision || !sent_map_.contains(node);
+    const bool lacks = report->revision < core_.map().revision;
     if (core_.leading() ? lacks : may_not_know_leader(*report)) send_map(node);
   } else {
     core_.receive(message, now_ns(), &actions);
@@ -128,34 +130,26 @@ void Coordinator::busy(const Member& member) {
   for (const NodeId node : peers_.nodes()) {
     const NodeReport* report = core_.last_report(node);
     const bool gateway = report != nullptr && report->address.empty();
-    if (!gateway || !peers_.link(node)->has(kFeatureBusy)) continue;
-    peers_.send({0, 0, kCoordinatorMember, {node, 0}, Busy{member.node}});
+    if (gateway) peers_.send({0, 0, kCoordinatorMember, {node, 0}, Busy{member.node}});
   }
 }
 
 void Coordinator::link_changed(const Member& peer, bool up) {
-  sent_map_.erase(peer.node);
   if (!up) core_.link_lost(peer.node, now_ns());
   look_at_peers();
 }
 
 void Coordinator::look_at_peers() {
-  std::vector<NodeId> voters;
-  for (const Member& member : shard_.replica()->core().membership().voters) {
-    voters.push_back(member.node);
-  }
-  core_.know_moves(std::move(voters), who_has(kFeatureMoves));
-  core_.know_devices(who_has(kFeatureDevices));
-  core_.know_transactions(who_has(kFeatureTransactions));
-  std::vector<NodeId> gateways;
+  const ReplicaCore& replica = shard_.replica()->core();
+  ClusterCore::Peers known{.readable = {{replica.self().node, kNewestFormat}}};
+  for (const Member& member : replica.membership().voters) known.voters.push_back(member.node);
   for (const NodeId node : peers_.nodes()) {
     const PeerLink& link = *peers_.link(node);
-    if (link.up() && link.peer().store == 0) gateways.push_back(node);
+    if (!link.up()) continue;
+    known.readable[node] = link.readable_format();
+    if (link.peer().store == 0) known.gateways.push_back(node);
   }
-  core_.know_formats({{StoreFormat::kOf02, who_has(kFeature02)},
-                      {StoreFormat::kOf03, who_has(kFeature03)},
-                      {StoreFormat::kOf04, who_has(kFeature04)}},
-                     std::move(gateways));
+  core_.know_peers(std::move(known));
 }
 
 std::vector<Problem> Coordinator::problems() {
@@ -163,14 +157,6 @@ std::vector<Problem> Coordinator::problems() {
   std::vector<Problem> found = core_.problems(now_ns());
   core_.tell_of_strangers(now_ns(), &found);
   core_.tell_of_lost_shards(now_ns(), &found);
-  return found;
-}
-
-std::set<NodeId> Coordinator::who_has(uint32_t feature) const {
-  std::set<NodeId> found{shard_.replica()->core().self().node};
-  for (const NodeId node : peers_.nodes()) {
-    if (peers_.link(node)->has(feature)) found.insert(node);
-  }
   return found;
 }
 
@@ -256,28 +242,26 @@ std::vector<Decision> Coordinator::history(size_t most) const {
 
 void Coordinator::publish() {
   note_decision();
-  encoded_.clear();
+  encoded_ = {};
   if (peers_.cluster_identity() == 0) peers_.set_cluster_identity(core_.map().identity);
   for (const NodeId node : peers_.nodes()) send_map(node);
 }
 
-// A node of an older version would delete its copies for the map of another cluster, so only a node
-// whose report was accepted gets it.
+// A stranger would take the map for its own cluster's, so only a node whose report was accepted
+// gets it.
 void Coordinator::send_map(NodeId node) {
   const PeerLink& link = *peers_.link(node);
-  if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
-  sent_map_.insert(node);
-  const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
-  const MapReader reader = link.has(kFeature04)             ? MapReader::kKnowsAll
-                           : link.has(kFeature03)           ? MapReader::kKnowsFormat5
-                           : link.has(kFeature02)           ? MapReader::kKnowsNoLabels
-                           : link.has(kFeatureTransactions) ? MapReader::kKnowsNoFormat
-                           : link.has(kFeatureDevices)      ? MapReader::kKnowsNoTransactions
-                           : link.has(kFeatureMoves)        ? MapReader::kKnowsNoDevices
-                                                            : MapReader::kKnowsNoMoves;
-  Bytes& map = encoded_[reader];
-  if (!map) map = std::make_shared<const std::string>(encode_cluster_map(core_.map(), reader));
-  peers_.send({0, 0, kCoordinatorMember, {node, 0}, MapIs{core_.map().revision, map, identity}});
+  const ClusterMap& map = core_.map();
+  if (map.revision == 0 || map.is_old() || !link.up() || !core_.admits(link.peer())) return;
+  if (!encoded_) encoded_ = std::make_shared<const std::string>(encode_cluster_map(map));
+  MapIs message{map.revision, encoded_, map.identity};
+  // A gateway of 0.3.0 may connect after the upgrade was finished.
+  if (map.format > link.readable_format()) {
+    ClusterMap readable = map;
+    readable.format = link.readable_format();
+    message.map = std::make_shared<const std::string>(encode_cluster_map(readable));
+  }
+  peers_.send({0, 0, kCoordinatorMember, {node, 0}, std::move(message)});
 }
 
 }  // namespace holdfast

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -40,7 +39,7 @@ class Coordinator {
 
   // Leads the cluster, with a lease. What is told of map() still waits for a round.
   bool leads() const {
-    return core_.leading() && shard_.serves() &&
+    return core_.leading() && !core_.map().is_old() && shard_.serves() &&
            (shard_.holds_lease() || mutant(Mutant::kTellMapWithoutLease));
   }
   const ClusterCore& core() const { return core_; }
@@ -68,7 +67,6 @@ class Coordinator {
   void look_at_group();
   void follow();
   void look_at_peers();
-  std::set<NodeId> who_has(uint32_t feature) const;
   void act(const ClusterCore::Actions& actions);
   void log_proposal();
   void publish();
@@ -86,8 +84,7 @@ class Coordinator {
   Seq logged_ = 0;                        // the proposal's entry; 0: none is on its way
   std::map<uint64_t, int64_t> heard_ms_;  // of the newest revisions, when they became known
   Seq followed_ = 0;                      // the entry that changed the map which core_ follows
-  std::map<MapReader, Bytes> encoded_;    // the committed map
-  std::set<NodeId> sent_map_;             // nodes that were sent it over their present connection
+  Bytes encoded_;                         // the committed map
   Lifetime lifetime_;
 };
 

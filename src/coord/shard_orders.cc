@@ -197,14 +197,8 @@ struct Orders {
     return uint64_t{0};
   }
 
-  Result<uint64_t> operator()(const AllowTransactions&) {
-    if (!std::exchange(map.transactions, true)) say("transactions may span shards");
-    return uint64_t{0};
-  }
-
   Result<uint64_t> operator()(const FinishUpgrade&) {
     if (std::exchange(map.format, kNewestFormat) != kNewestFormat) say("the upgrade is finished");
-    map.transactions = true;
     return uint64_t{0};
   }
 

@@ -130,13 +130,15 @@ struct EngineInfo {
   bool wants_checkpoints = false;      // false: records are never read back, don't write them
   bool inline_completion = false;      // completions may run inside the call
   bool refs = false;                   // records are found by ref, so values can stay on the device
-  bool parts = false;                  // large values may be kept in parts; known once it is open
+  bool parts = false;                  // large values are kept in parts
   bool is_new = false;                 // open() has made the store
   StoreFormat format = kNewestFormat;  // known once it is open
 
-  // Whether what is new in that format may be written. From kOf02 on, a store gets its format only
-  // when all nodes of its group or cluster can read it (node/upgrade_keeper.h).
+  // Whether what is new in that format may be written. A store gets kOf04 only when all nodes of
+  // its group or cluster can read it (node/upgrade_keeper.h).
   bool allows(StoreFormat wanted) const { return format >= wanted; }
+  // The store has not been migrated yet.
+  bool is_old() const { return format < StoreFormat::kOf03; }
 };
 
 struct EngineStats {
@@ -261,7 +263,7 @@ class Engine {
   // At start: entries above `last_kept` cannot be read. As Salvage::kCutLog; waits.
   virtual Status cut_log(ShardId, Seq /*last_kept*/) { return no_salvage(); }
   // Blocks until the store has that format on stable media. A failure is a failed write (E3).
-  // REQUIRES: the format rises, or no shard has used the store.
+  // REQUIRES: it is kOf03 or later; and the format rises, or no shard has used the store.
   virtual Status set_format(StoreFormat) { return {}; }
   // Waits for what is in flight, completes it, and closes. Nothing may be called afterwards.
   virtual void close() = 0;
@@ -315,9 +317,6 @@ class Engine {
     for (std::string& part : image) whole.append(std::exchange(part, {}));
     write_records(shard, {{key, false, whole}}, std::move(done));
   }
-  // Records of values in parts are about to be written. A version that would take them for damage
-  // refuses the store from the next checkpoint on. REQUIRES: info().parts.
-  virtual void use_parts() { HF_ASSERT(info().parts); }
   // The log holds a record of the key as the entry `seq` left it: a checkpoint can take that one as
   // soon as the entry is durable. True until the entry is released or truncated.
   virtual bool has_logged_record(ShardId, const RecordKey&, Seq) const { return false; }

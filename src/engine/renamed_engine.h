@@ -23,7 +23,6 @@ class RenamedEngine final : public Engine {
     return engine_.salvage(there_, how);
   }
   Status cut_log(ShardId, Seq last_kept) override { return engine_.cut_log(there_, last_kept); }
-  void use_parts() override { engine_.use_parts(); }
   Status set_format(StoreFormat format) override { return engine_.set_format(format); }
   void close() override { engine_.close(); }
 

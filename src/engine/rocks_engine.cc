@@ -57,14 +57,10 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
   return found;
 }
 
-// No version separates the releases of 0.1.0, so kLastOf01 is not stored. Each start finds it again
-// from what the store holds.
 Status RocksEngine::set_format(StoreFormat format) {
   static_assert(kNewestFormat == StoreFormat::kOf04, "a new format needs a new kVersion");
-  const uint32_t version = format < StoreFormat::kOf02   ? kVersionOf01
-                           : format < StoreFormat::kOf03 ? kVersionOf02
-                           : format < StoreFormat::kOf04 ? kVersionOf03
-                                                         : kVersion;
+  HF_ASSERT(format >= StoreFormat::kOf03);
+  const uint32_t version = format == StoreFormat::kOf03 ? kVersionOf03 : kVersion;
   if (version != store_.version) {
     const Status status = writer_->write_and_wait(
         [this, version](rocksdb::WriteBatch* batch) { put_rocks_version(batch, store_, version); });

@@ -167,7 +167,7 @@ Status write_format(const std::string& directory, RocksStore* store) {
   if (!empty.ok()) return empty;
   secure_bytes(store->uuid.data(), store->uuid.size());
   store->is_new = true;
-  store->version = kVersionOf01;
+  store->version = kVersionOf03;
   rocksdb::WriteBatch batch;
   put_rocks_version(&batch, *store, store->version);
   rocksdb::WriteOptions how;

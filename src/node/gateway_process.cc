@@ -39,7 +39,7 @@ GatewayProcess::GatewayProcess(NodeSystem system, Options& options)
 ClusterAgent::Hooks GatewayProcess::agent_hooks() {
   ClusterAgent::Hooks hooks;
   hooks.map_changed = [this](const ClusterMap& map) {
-    gateway_->context().deployment.tell(agent_.identity(), map.allows(StoreFormat::kOf03));
+    gateway_->context().deployment.tell(agent_.identity(), true);
     gateway_->set_map(map);
   };
   hooks.busy = [this](NodeId node) { gateway_->is_busy(agent_.client_address(node)); };

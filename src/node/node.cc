@@ -20,6 +20,7 @@
 #include "options/node_secret.h"
 #include "options/option_table.h"
 #include "replica/replica.h"
+#include "replica/required_format.h"
 #include "server/metrics/server_metrics.h"
 #include "server/script_run.h"
 
@@ -73,7 +74,6 @@ Status Node::make_engine() {
     disk.wait_for_media = options_.durability == Durability::kAlways;
     disk.alone = role_->is_single();
     disk.of_machine = options_.machine_processes > 1;
-    if (options_.engine_upgrade_format) disk.allows_parts = true;
     // A member of a group needs nobody's word for that: it goes on, and trusts its log no more.
     disk.accept_uncertain_tail = disk.alone && options_.engine_accept_uncertain_tail;
     engine_ = std::make_unique<DiskEngine>(reactor_, system_.disk, system_.random,
@@ -129,6 +129,7 @@ Status Node::start() {
 void Node::make_network() {
   Peering& peering = role_->peering();
   peering.on_notice = [this](const Message& message) { return take_notice(message); };
+  peering.migrate = std::bind_front(&Node::migrate, this);
   peering.on_connected = [this](NodeId node) {
     shared_->connected(node);
     guard_->connected(node);
@@ -208,13 +209,31 @@ bool Node::take_notice(const Message& message) {
   return true;
 }
 
+// A new single server has no release to go back to. But if its store joins others before it is
+// used, it must not finish their upgrade.
+Status Node::set_first_format(const std::vector<RecoveredShard>& found) {
+  const EngineInfo info = engine_->info();
+  if (role_->is_single()) return info.is_new ? engine_->set_format(kNewestFormat) : Status();
+  if (!role_->is_unused(found)) return {};
+  if (Status forgotten = label_.forget_single(); !forgotten.ok()) return forgotten;
+  return info.format == StoreFormat::kOf03 ? Status() : engine_->set_format(StoreFormat::kOf03);
+}
+
+// After a crash between the two writes, the store is still old, and knows its identity.
+void Node::migrate() {
+  Status written = label_.write();
+  require_format(*engine_, StoreFormat::kOf03);
+  if (written.ok() && engine_->info().is_old())
+    written = Status::io("the format cannot be written");
+  if (!written.ok()) log_failed(written);
+}
+
 Status Node::recover() {
   loading_ = Loading{.since_ms = reactor_.clock().wall_ms()};
   server_->set_loading(&*loading_);
   Result<std::vector<RecoveredShard>> found = role_->open(*engine_);
   if (!found.ok()) return found.status();
-  if (Status set = role_->set_first_format(*engine_, found.value()); !set.ok()) return set;
-  if (Status opened = label_.opened(*engine_); !opened.ok()) return opened;
+  if (Status set = set_first_format(found.value()); !set.ok()) return set;
   is_upgrading_ = !engine_->info().allows(StoreFormat::kOf04);
   give_keys();
   const EngineStats stats = engine_->stats();
@@ -222,7 +241,10 @@ Status Node::recover() {
   if (const Status hosted = role_->recover(found.value()); !hosted.ok()) {
     return {hosted.code(), "data.dir " + options_.data_dir + ": " + hosted.message()};
   }
-  upgrade_ = std::make_unique<UpgradeKeeper>(*engine_, *role_, *shared_);
+  if (role_->is_single() && engine_->info().is_old()) {
+    return Status::io("data.dir " + options_.data_dir + ": the store cannot be migrated");
+  }
+  upgrade_ = std::make_unique<UpgradeKeeper>(*engine_, *role_);
   const auto find = [this](ShardId id) {
     Shard* with_slots = shards().find(id);
     return with_slots != nullptr ? with_slots : server_->router().find_hosted(id);
@@ -268,6 +290,11 @@ Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& 
   hosted.shard = std::make_unique<Shard>(reactor_, hosted.engine ? *hosted.engine : *engine_,
                                          *hosted.keyspace, std::move(shard));
   hosted.shard->events().on_outdated = [this](std::string_view why) { start_anew(why); };
+  // A checkpoint would keep the old release out, before a majority is known to run this one.
+  hosted.shard->checkpoint().is_held = [this, &copy = *hosted.shard] {
+    if (role_->is_single() || !engine_->info().is_old()) return false;
+    return copy.replica() == nullptr || !copy.replica()->core().leader().valid();
+  };
   const Result<RecoveryReport> recovered = hosted.shard->recover(found);
   if (!recovered.ok()) return recovered.status();
   log_line(hosted.shard->last_seq() == 0 ? LogLevel::kDebug : LogLevel::kInfo, "recovered",
@@ -357,10 +384,6 @@ Status Node::open_gateway() {
         if (!*alive || address != role_->address_at_gateway()) return address;
         if (!role_->is_single()) return role_->peering().client_address(options_.cluster_node);
         return server_->addresses().empty() ? address : server_->addresses()[0].to_string();
-      };
-  system_.gateway->context().deployment.is_unproven =
-      [this, alive = lifetime_.alive()](const std::string& address) {
-        return *alive && role_->is_unproven(address);
       };
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);

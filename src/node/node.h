@@ -77,6 +77,8 @@ class Node {
   void make_network();
   bool take_notice(const Message& message);
   PeerNet* net() { return role_->peering().net(); }
+  Status set_first_format(const std::vector<RecoveredShard>& found);
+  void migrate();
   Status recover();
   bool belongs(NodeId peer);
   void give_keys();

@@ -95,7 +95,7 @@ void Timekeeper::ask_peers() {
   const int64_t now_us = boot_us();
   const std::map<NodeId, int64_t> before = std::exchange(asked_us_, {});
   for (const NodeId node : net->nodes()) {
-    if (!net->link(node)->has(kFeatureWatch)) continue;
+    if (!net->link(node)->up()) continue;
     const auto last = before.find(node);
     const bool due = last == before.end() || now_us - last->second >= kAskUs;
     asked_us_[node] = due ? now_us : last->second;

@@ -8,31 +8,25 @@
 
 namespace holdfast {
 
+// An old store is migrated first, by its Peering.
 void UpgradeKeeper::look() {
-  if (!engine_.info().allows(kNewestFormat)) require_format(engine_, wanted());
+  const EngineInfo info = engine_.info();
+  if (info.is_old() || info.allows(kNewestFormat)) return;
+  if (is_finished()) require_format(engine_, kNewestFormat);
 }
 
-// The map and the shared users are no entries of this node's log, but an older release would
-// misread the first and ignore the second.
-StoreFormat UpgradeKeeper::wanted() const {
+bool UpgradeKeeper::is_finished() const {
   const Coordinator* coordinator = role_.coordinator();
   const ClusterMap* map = coordinator != nullptr ? &coordinator->core().map() : role_.map();
-  const StoreFormat decided = map != nullptr ? map->format : format_of_voters();
-  const bool has_more = shared_.state().revision != 0 || (map != nullptr && map->transactions);
-  return has_more ? std::max(decided, StoreFormat::kLastOf01) : decided;
-}
-
-StoreFormat UpgradeKeeper::format_of_voters() const {
+  if (map != nullptr) return map->allows(kNewestFormat);
   const PeerNet* net = role_.peering().net();
-  if (net == nullptr) return StoreFormat::kAnyRelease;
-  StoreFormat format = StoreFormat::kAnyRelease;
-  for (const Member& voter : role_.shards().first()->replica()->core().members()) {
+  if (net == nullptr) return false;
+  const auto is_ahead = [net](const Member& voter) {
     const PeerLink* link = net->link(voter.node);
-    if (link == nullptr || !link->up() || link->peer() != voter) continue;
-    // The formats before that of 0.2.0 follow from what a store holds, and are nobody's decision.
-    if (link->store().format >= StoreFormat::kOf02) format = std::max(format, link->store().format);
-  }
-  return std::min(format, kNewestFormat);
+    return link != nullptr && link->up() && link->peer() == voter &&
+           link->store().format >= kNewestFormat;
+  };
+  return std::ranges::any_of(role_.shards().first()->replica()->core().members(), is_ahead);
 }
 
 }  // namespace holdfast

@@ -1,4 +1,4 @@
-// UpgradeKeeper: gives a node's store the format that its group or cluster has decided on.
+// UpgradeKeeper: gives a node's store the newest format once its group or cluster has finished.
 //
 // An upgrade is *finished* when the stores have the newest format. That is decided by SHARD UPGRADE
 // FINISH, or when a group or cluster begins, and only if all nodes can read the format. A cluster
@@ -10,26 +10,22 @@
 
 #include "engine/engine.h"
 #include "node/cluster/node_role.h"
-#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 
 class UpgradeKeeper {
  public:
   // The references outlive it. REQUIRES: the role has recovered.
-  UpgradeKeeper(Engine& engine, NodeRole& role, const SharedKeeper& shared)
-      : engine_(engine), role_(role), shared_(shared) {}
+  UpgradeKeeper(Engine& engine, NodeRole& role) : engine_(engine), role_(role) {}
 
   // Called at the end of each turn.
   void look();
 
  private:
-  StoreFormat wanted() const;
-  StoreFormat format_of_voters() const;
+  bool is_finished() const;
 
   Engine& engine_;
   NodeRole& role_;
-  const SharedKeeper& shared_;
 };
 
 }  // namespace holdfast

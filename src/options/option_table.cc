@@ -242,9 +242,7 @@ const OptionSpec kTable[] = {
      "contain acknowledged writes. Set this for one start only, after the server has refused to "
      "start for that reason."},
     {yes_no(&O::engine_upgrade_format), "engine.upgrade_format", "", "", kAtStart,
-     "Let a store that an earlier release has used keep large values in parts, as a new store does "
-     "(engine.type disk). This cannot be undone: once a value is in parts, those releases refuse "
-     "the store."},
+     "Has no effect: the server migrates the store of an older release by itself."},
     {integer(&O::engine_scrub_mb_per_second, 1, 1000), "engine.scrub_mb_per_second", "", "MiB/s",
      kRuntime,
      "How fast ENGINE SCRUB START reads the stored data to check it (engine.type disk). A change "

@@ -85,7 +85,7 @@ size_t Checkpoint::memory() const {
 }
 
 void Checkpoint::start(Done done) {
-  if (stopped_ && !running_) {
+  if ((stopped_ || is_held()) && !running_) {
     if (done) {
       reactor_.post([done] { done(Status::unavailable(kStopped)); });
     }
@@ -99,6 +99,7 @@ void Checkpoint::start(Done done) {
     reactor_.post([this] { ended({}); });
     return;
   }
+  require_format(engine_, StoreFormat::kOf03);
   begin();
 }
 
@@ -521,7 +522,6 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
 }
 
 void Checkpoint::finish() {
-  require_format(engine_, format_for_state(start_.state));
   engine_.finish_checkpoint(shard_, start_, [this](const Status& status) {
     if (status.ok()) {
       finished_seq_ = start_.seq;

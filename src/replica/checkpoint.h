@@ -96,6 +96,8 @@ class Checkpoint : private RecordOwner {
   // when none runs; one that waits for commits is given up.
   void stop(const std::function<void()>& done);
   void go_on() { stopped_ = false; }
+  // While this says yes, none begins either.
+  std::function<bool()> is_held = [] { return false; };
   // Marks the copy as useless in its store, so that the next start gets a new one from the primary.
   void give_up_copy(const Membership& members, const Engine::Done& done);
   // The keyspace is wrong: no further image is taken before begin_tracking().
@@ -252,8 +254,6 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
                                     const Keyspace& keyspace);
 // What stands there instead while a snapshot takes the place of the records: they are of no use.
 std::string encode_unfinished_state(const Membership& members);
-// The lowest format of a store that holds this state.
-StoreFormat format_for_state(std::string_view state);
 // Nothing: the store is new. False in *whole: only the members are known.
 Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership* members,
                              Keyspace& keyspace, bool* whole);

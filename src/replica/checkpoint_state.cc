@@ -10,16 +10,15 @@
 namespace holdfast {
 namespace {
 
-constexpr char kStateVersion = 4;
-constexpr char kStateWithHoldings = 5;  // of a shard whose log says which slots it has
-constexpr char kStateWithFeeds = 6;     // has holdings too, known or not
-constexpr char kStateWithShared = 7;   // has feeds too; also of a shard with other databases than 0
-constexpr char kStateWithIndexes = 8;  // has what is shared too
-constexpr char kStateWithTransactions = 9;  // has indexes too
-constexpr char kStateWithUsers = 10;        // the same, with outcomes that belong to users
-constexpr char kStateWithQuotes = 11;       // the same, with replies that quote
-constexpr char kStateWithoutOutcomes = 3;   // as versions before wrote it
-constexpr char kUnfinished = 0x55;          // in place of a version
+// Each version has all that the one before it has. Only the last is written.
+constexpr char kStateWithoutOutcomes = 3;
+constexpr char kStateWithHoldings = 5;
+constexpr char kStateWithFeeds = 6;
+constexpr char kStateWithShared = 7;
+constexpr char kStateWithIndexes = 8;
+constexpr char kStateWithTransactions = 9;
+constexpr char kStateVersion = 11;  // Outcomes may belong to users, and may quote.
+constexpr char kUnfinished = 0x55;  // in place of a version
 
 bool read_log_summary(Reader& reader, LogSummary* log) {
   log->last.epoch = reader.varint();
@@ -61,30 +60,11 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
   std::string outcomes;
-  bool users = false;
-  keyspace.catalog().outcomes().visit([&](const Remembered& remembered) {
-    put_bytes(outcomes, remembered.encode());
-    users = users || remembered.tag.user != WriteTag::kNoUser;
-  });
-  const bool holds = keyspace.catalog().holdings().known;
-  const bool pledges =
-      !keyspace.catalog().transactions().empty() && !mutant(Mutant::kCheckpointWithoutPledges);
-  const bool transactions = users || pledges;
-  const bool indexes = transactions || !keyspace.catalog().indexes().empty();
-  const bool shares =
-      indexes || !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
-  const bool feeds = shares || !keyspace.catalog().feeds().empty();
-  const bool quotes = keyspace.catalog().outcomes().has_quotes();
-  std::string state(1, quotes         ? kStateWithQuotes
-                       : users        ? kStateWithUsers
-                       : transactions ? kStateWithTransactions
-                       : indexes      ? kStateWithIndexes
-                       : shares       ? kStateWithShared
-                       : feeds        ? kStateWithFeeds
-                       : holds        ? kStateWithHoldings
-                                      : kStateVersion);
-  state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
-               keyspace.catalog().db_map().size());
+  const auto& catalog = keyspace.catalog();
+  catalog.outcomes().visit(
+      [&](const Remembered& remembered) { put_bytes(outcomes, remembered.encode()); });
+  std::string state(1, kStateVersion);
+  state.append(reinterpret_cast<const char*>(catalog.db_map().data()), catalog.db_map().size());
   put_varint(state, log.last.epoch);
   put_varint(state, log.last.seq);
   put_fixed(state, log.last.crc);
@@ -95,28 +75,19 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
   }
   put_bytes(state, members.voters.empty() ? std::string() : encode_membership(members));
   put_bytes(state, outcomes);
-  if (holds || feeds)
-    put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
-  if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
-  if (shares) put_bytes(state, keyspace.catalog().shared());
-  if (indexes) put_named(keyspace.catalog().indexes(), &state);
-  if (pledges) {
-    put_named(keyspace.catalog().transactions(), &state);
-  } else if (transactions) {
+  put_bytes(state, catalog.holdings().known ? catalog.holdings().encode() : std::string());
+  put_bytes(state, encode_feeds(catalog.feeds()));
+  put_bytes(state, catalog.shared());
+  put_named(catalog.indexes(), &state);
+  if (mutant(Mutant::kCheckpointWithoutPledges)) {
     put_named({}, &state);
+  } else {
+    put_named(catalog.transactions(), &state);
   }
-  for (const auto& [name, code] : keyspace.catalog().libraries()) {
+  for (const auto& [name, code] : catalog.libraries()) {
     put_bytes(state, library_image(name, code));
   }
   return state;
-}
-
-StoreFormat format_for_state(std::string_view state) {
-  if (state.empty() || state[0] == kUnfinished || state[0] < kStateWithShared) {
-    return StoreFormat::kAnyRelease;
-  }
-  if (state[0] >= kStateWithQuotes) return StoreFormat::kOf03;
-  return state[0] <= kStateWithTransactions ? StoreFormat::kLastOf01 : StoreFormat::kOf02;
 }
 
 std::string encode_unfinished_state(const Membership& members) {
@@ -138,7 +109,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithQuotes;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateVersion;
   if (!known && version > kStateVersion)
     return written_by_newer("checkpoint", static_cast<uint8_t>(version));
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;

@@ -13,7 +13,6 @@ constexpr uint8_t kVersion = 1;
 constexpr uint8_t kVersionElastic = 2;       // of a map whose slots may move
 constexpr uint8_t kVersionDevices = 3;       // of such a map with devices
 constexpr uint8_t kVersionTransactions = 4;  // of any map with cross-shard transactions
-constexpr uint8_t kVersionOf02 = 5;          // of such a map with StoreFormat::kOf02
 constexpr uint8_t kVersionOf03 = 6;          // of such a map with StoreFormat::kOf03
 constexpr uint8_t kVersionOf04 = 7;          // of such a map with StoreFormat::kOf04
 // Above these a decoder believes nothing.
@@ -83,17 +82,15 @@ void device_fields(Fields& io, ClusterMap& map) {
   }
 }
 
-// All that follows the version. `for_older`: it is written for a node that knows no moves.
-void map_fields(Fields& io, ClusterMap& map, uint8_t version, bool for_older) {
+// All that follows the version.
+void map_fields(Fields& io, ClusterMap& map, uint8_t version) {
   io.number(map.revision);
   for (NodeRecord& node : io.list(map.nodes, kMaxNodes)) {
     io.number(node.id);
     io.fixed(node.store);
     io.text(node.address, kMaxAddress);
     io.text(node.resp_address, kMaxAddress);
-    const bool too_new = for_older && node.state == NodeState::kLeaving;
-    NodeState nearest = NodeState::kDraining;
-    io.fixed(too_new ? nearest : node.state, NodeState::kLeaving);
+    io.fixed(node.state, NodeState::kLeaving);
   }
   for (ClusterShard& shard : io.list(map.shards, kMaxShards)) {
     io.number(shard.id);
@@ -198,25 +195,13 @@ bool ClusterMap::knows_store(StoreId store) const {
          std::ranges::any_of(shards, has_it);
 }
 
-std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
-  const bool devices = std::ranges::any_of(map.shards, &ClusterShard::is_device);
-  if (devices && reader <= MapReader::kKnowsNoDevices) {
-    ClusterMap without = map;
-    std::erase_if(without.shards, [](const ClusterShard& shard) { return shard.is_device(); });
-    return encode_cluster_map(without, reader);
-  }
-  const bool for_older = reader == MapReader::kKnowsNoMoves;
-  const bool elastic = map.elastic && !for_older;
-  HF_ASSERT(elastic || !devices);
+std::string encode_cluster_map(const ClusterMap& map) {
+  HF_ASSERT(map.elastic || std::ranges::none_of(map.shards, &ClusterShard::is_device));
   std::string out;
   Fields io = Fields::writing(&out);
-  uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
-  if (map.transactions && reader >= MapReader::kKnowsNoFormat) version = kVersionTransactions;
-  if (map.allows(StoreFormat::kOf02) && reader >= MapReader::kKnowsNoLabels) version = kVersionOf02;
-  if (map.allows(StoreFormat::kOf03) && reader >= MapReader::kKnowsFormat5) version = kVersionOf03;
-  if (map.allows(StoreFormat::kOf04) && reader == MapReader::kKnowsAll) version = kVersionOf04;
+  uint8_t version = map.allows(StoreFormat::kOf04) ? kVersionOf04 : kVersionOf03;
   io.fixed(version);
-  map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
+  map_fields(io, const_cast<ClusterMap&>(map), version);
   return out;
 }
 
@@ -228,11 +213,9 @@ Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
   if (version < kVersion) return Status::corrupt("cluster map: another version");
   ClusterMap map;
   map.elastic = version >= kVersionElastic;
-  map.transactions = version >= kVersionTransactions;
-  if (version >= kVersionOf02) map.format = StoreFormat::kOf02;
-  if (version >= kVersionOf03) map.format = StoreFormat::kOf03;
+  if (version < kVersionOf03) map.format = StoreFormat::kAnyRelease;
   if (version >= kVersionOf04) map.format = StoreFormat::kOf04;
-  map_fields(in, map, version, false);
+  map_fields(in, map, version);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;
 }

@@ -114,12 +114,11 @@ struct ClusterMap {
   std::vector<NodeRecord> nodes;     // in order of their ids
   std::vector<ClusterShard> shards;  // in order of their ids
 
-  bool transactions = false;  // may span shards: every node knows what that is
-  // What all stores are to have, once an upgrade is finished. Transactions are on by then.
-  StoreFormat format = StoreFormat::kAnyRelease;
+  // What all stores are to have. Only a map that an older release has stored is below kOf03.
+  StoreFormat format = StoreFormat::kOf03;
 
-  // Slots and copies may move: every node knows what that is. What follows, and what a shard has
-  // behind its record, is empty until then; zones are not kept.
+  // Slots and copies may move, since an operator first asked for that. What follows, and what a
+  // shard has behind its record, is empty until then.
   bool elastic = false;
   bool balances = false;     // slots and copies move without being asked for
   uint64_t last_number = 0;  // of a move or goal that was given out
@@ -130,12 +129,12 @@ struct ClusterMap {
   // In order of their numbers; none: as each node's cluster.coordinators says.
   std::vector<GroupMember> coordinators;
 
-  // A random number that tells this cluster from every other; 0: it has no shards yet, or a version
-  // without identities leads it. It is kept and sent beside the encoded map and not in it, because
-  // such versions must still be able to read the map.
+  // A random number that tells this cluster from every other; 0: it has no shards yet, or the map
+  // is old. It is kept and sent beside the encoded map, and not in it.
   uint64_t identity = 0;
 
   bool allows(StoreFormat wanted) const { return format >= wanted; }
+  bool is_old() const { return format < StoreFormat::kOf03; }
   // Null: there is none.
   const NodeRecord* node(NodeId id) const;
   NodeRecord* node(NodeId id);
@@ -158,20 +157,9 @@ struct ClusterMap {
   bool operator==(const ClusterMap&) const = default;
 };
 
-// What a reader of maps knows, by its version of Holdfast.
-enum class MapReader : uint8_t {
-  kKnowsNoMoves = 1,
-  kKnowsNoDevices,
-  kKnowsNoTransactions,
-  kKnowsNoFormat,
-  kKnowsNoLabels,
-  kKnowsFormat5,
-  kKnowsAll
-};
-
 // Bytes with a version in front (docs/internals/PROTOCOL.md). A decoder takes nothing that is not
-// whole. What `reader` does not know is left out.
-std::string encode_cluster_map(const ClusterMap& map, MapReader reader = MapReader::kKnowsAll);
+// whole. An old map is encoded as one of kOf03.
+std::string encode_cluster_map(const ClusterMap& map);
 Result<ClusterMap> decode_cluster_map(std::string_view bytes);
 
 // Which shard owns a slot, of one map. 64 KiB.

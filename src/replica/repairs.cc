@@ -295,7 +295,6 @@ void Repairs::try_answer(Map::iterator at) {
 // device, but reads each entry only once.
 bool Repairs::awaits_rename(const Name& name) {
   constexpr uint64_t kSliceBytes = 1 << 20;
-  if (!host_.engine.info().allows(StoreFormat::kOf02)) return false;
   const LogTail& tail = host_.replica.core().tail();
   const LogPosition& applied = host_.committed.last;
   const Result<LogPosition> kept = tail.position(searched_.seq);

@@ -10,7 +10,6 @@
 #include "replica/consensus/coordinated_core.h"
 #include "replica/consensus/elected_core.h"
 #include "replica/consensus/forks.h"
-#include "replica/required_format.h"
 
 namespace holdfast {
 namespace {
@@ -260,8 +259,6 @@ void Replica::append(const AppendLog& append) {
   proposed_ = {};
   group.bytes = append.slice.entries;
   logged_ = group.last;
-  if (!engine_.info().allows(kNewestFormat))
-    require_format(engine_, format_for_entries(group.bytes));
   engine_.append(shard_, std::move(group), when_written(append.write, append.slice.last.seq));
 }
 
@@ -279,6 +276,7 @@ void Replica::perform(Action& action) {
   } else if (const auto* save = std::get_if<SaveHardState>(&action)) {
     engine_.save_hard_state(shard_, save->state, when_written(save->write, 0));
   } else if (const auto* committed = std::get_if<Committed>(&action)) {
+    if (hooks_.on_lead && core_->ready() && engine_.info().is_old()) hooks_.on_lead(*core_);
     owner_.on_committed(committed->upto);
   } else if (const auto* role = std::get_if<RoleChanged>(&action)) {
     // The steps of a shard's first election are routine, and only its outcome is news.

@@ -17,13 +17,12 @@ bool ReplicaHooks::is_delayed(const Member& from) const {
 
 bool ReplicaHooks::share_parts(const Member& with, bool here) const {
   const PeerLink* found = link ? link(with.node) : nullptr;
-  return here &&
-         (!link || (found != nullptr && (found->has(kFeatureParts) || found->store().parts)));
+  return here && (!link || (found != nullptr && found->store().parts));
 }
 
-bool ReplicaHooks::knows_read_index(const Member& member) const {
+bool ReplicaHooks::reaches(const Member& member) const {
   const PeerLink* found = link ? link(member.node) : nullptr;
-  return !link || (found != nullptr && found->has(kFeature03));
+  return !link || (found != nullptr && found->up());
 }
 
 }  // namespace holdfast

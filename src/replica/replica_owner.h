@@ -17,6 +17,7 @@ namespace holdfast {
 enum class FrameType : uint8_t;
 struct Message;
 class PeerLink;
+class ReplicaCore;
 
 // To be set by who owns the group's network.
 struct ReplicaHooks {
@@ -25,6 +26,8 @@ struct ReplicaHooks {
   std::function<const PeerLink*(NodeId)> link = {};
   // The rank of that node (ranks.h). If this is not set, all have the same.
   std::function<uint64_t(NodeId)> rank = {};
+  // The store is old, and this primary has just committed its first entry. It is not serving yet.
+  std::function<void(const ReplicaCore&)> on_lead = {};
 
   // False: send() would drop such a message, because the link's queue is full. A sender that cannot
   // afford the loss asks first, and asks again when its last message is acknowledged.
@@ -33,7 +36,7 @@ struct ReplicaHooks {
   bool is_delayed(const Member& from) const;
   // Whether that member and this one keep values in parts. `here`: this one does.
   bool share_parts(const Member& with, bool here) const;
-  bool knows_read_index(const Member& member) const;
+  bool reaches(const Member& member) const;
 };
 
 // What the shard does with what the core decides. Called inside step().

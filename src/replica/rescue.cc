@@ -71,7 +71,6 @@ class Rescue {
     Status status;
     const Status visited =
         from_.visit_records(shard, [&](const RecordKey& key, std::string_view image) {
-          if (is_head(image) || is_part(image)) to_.use_parts();
           keys_.push_back({key.db, key.slot, std::string(key.key)});
           images_.emplace_back(image);
           bytes_ += key.key.size() + image.size();

@@ -135,8 +135,6 @@ void Shard::emit(const Effect& effect) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
   }
   if (!writer_.open()) begin_entry(EntryKind::kEffects);
-  // An older version would leave the database behind when its slot moves.
-  if (effect.db != 0 && options_.shares_store) writer_.require(kEntryVersionShared);
   emitted_ = true;
   if (undo_.is_begun()) save_for_undo(effect);
   keyspace_.parts().defer_reads(false);  // The command cannot begin again any more.

@@ -91,7 +91,6 @@ ShardReader::Verdict ShardCopy::take(DbId db, const Object& object) {
   if (to_.info().parts && in_parts(object, keyspace.parts(), keyspace.limits())) {
     FrozenValue value = *freeze(object, keyspace.parts(), keyspace.limits());
     if (object.has_ref()) value.head.mod_seq = applied_;
-    to_.use_parts();
     records_.emplace(value, &last_number_, [this] { arrived(&ShardCopy::copy_parts); });
     records_->take(&row.image);
     in_work_ = std::move(row);

@@ -13,7 +13,6 @@
 #include "replica/reload.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
-#include "replica/required_format.h"
 #include "replica/snapshots/snapshots.h"
 #include "store/effects/entry_replay.h"
 
@@ -125,7 +124,6 @@ Status Shard::load(const RecoveredShard& recovered) {
   Status status =
       load_checkpoint_state(recovered.checkpoint.state, &committed_, &members_, keyspace_, &whole);
   if (!status.ok()) return status;
-  require_format(engine_, format_for_state(recovered.checkpoint.state));
   if (!whole) return join_emptied(recovered);
   status = load_records(recovered);
   if (!status.ok()) return status;
@@ -149,7 +147,6 @@ Status Shard::load_records(const RecoveredShard& recovered) {
   Status status;
   const Engine::RecordVisitor add = [&](const RecordKey& record, std::string_view image) {
     status = loader.add(record, image);
-    if (status.ok()) require_format(engine_, format_for_record(image));
     loaded(image.size());
     return status.ok();
   };
@@ -232,7 +229,6 @@ Status Shard::read_positions(const RecoveredShard& recovered, LogSummary* log, M
                                     " does not follow the one before");
           return false;
         }
-        require_format(engine_, format_for_entry(header.value()));
         log->advance(position_of(header.value()));
         if (const auto named = members_named(header.value(), entry)) *newest = *named;
         loaded(entry.size());
@@ -292,8 +288,8 @@ Status Shard::replay(const RecoveredShard& recovered) {
 
 bool Shard::should_empty_memory(uint64_t replayed_bytes) const {
   constexpr uint64_t kLeastBytes = 16 << 20;
-  return replayed_bytes >= kLeastBytes && options_.turn && options_.memory_is_short &&
-         options_.memory_is_short(0);
+  return replayed_bytes >= kLeastBytes && options_.turn && !checkpoint_.is_held() &&
+         options_.memory_is_short && options_.memory_is_short(0);
 }
 
 // Reads the cold values of the next entries side by side, and returns their size.
@@ -319,7 +315,6 @@ Status Shard::replay_some(Seq to, uint64_t* bytes) {
     }
     if (lacks) return false;
     applied = entries.add(entry);
-    if (applied.ok()) require_format(engine_, format_for_entry(peek_entry_header(entry)));
     loaded(entry.size());
     *bytes += entry.size();
     return applied.ok() && !should_empty_memory(*bytes);

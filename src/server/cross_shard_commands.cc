@@ -45,9 +45,7 @@ Obstacle obstacle_to_script(const Session& session, Server& server, const Route&
 
 }  // namespace
 
-bool Session::may_span_shards() const {
-  return of_gateway() && server_.hooks().cluster_map && server_.hooks().cluster_map()->transactions;
-}
+bool Session::may_span_shards() const { return of_gateway() && server_.hooks().cluster_map; }
 
 // Null unless the command is an EXEC that is going to run its queue.
 const Transaction* Session::queue_of(const Command& command) const {

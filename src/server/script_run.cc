@@ -45,7 +45,7 @@ bool may_use_other_slots(const Session& session, uint32_t flags) {
 bool may_span_node(const Session& session, Server& server) {
   const ServerHooks& node = server.hooks();
   return !session.of_gateway() && !session.in_multi && node.cluster_map &&
-         node.cluster_map()->transactions && server.shards().served().size() > 1;
+         server.shards().served().size() > 1;
 }
 
 bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command) {

@@ -27,7 +27,6 @@ struct GroupPeer {
   Member member;  // while it is up: with the store that the node has
   uint64_t bytes_in = 0, bytes_out = 0, messages_in = 0, messages_out = 0;  // since the start
   int64_t rtt_us = 0;                                                       // 0: not known
-  bool knows_feeds = false;                                                 // its version does
   bool knows_newest_format = false;
   bool has_newest_format = false;
   bool may_join = false;     // Its store has said that it is new, or was a member here before.

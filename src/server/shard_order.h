@@ -57,9 +57,7 @@ struct CancelGoal {
 struct BalanceSlots {
   bool on = false;
 };
-// Transactions may span shards from now on. This cannot be taken back.
-struct AllowTransactions {};
-// Transactions may span shards from now on, and all stores get the newest format.
+// All stores get the newest format.
 struct FinishUpgrade {};
 // So many copies of that shard; 0: of all, and of those to come.
 struct SetCopies {
@@ -94,7 +92,7 @@ struct ResizeDevice {
 using ShardOrder =
     std::variant<JoinShard, LeaveShard, LoseShard, MoveSlots, SplitShard, MergeShard, CancelGoal,
                  BalanceSlots, SetCopies, LeaveNode, AddCoordinator, RemoveCoordinator, MakeDevice,
-                 DropDevice, ResizeDevice, RescueShard, AllowTransactions, FinishUpgrade>;
+                 DropDevice, ResizeDevice, RescueShard, FinishUpgrade>;
 
 // One step of what the balancer would do.
 struct BalanceStep {

@@ -65,7 +65,6 @@ struct Kind {
   int shards = 1;
   bool alone = false;    // the log grows
   bool full = false;     // to the place where the device is full
-  bool whole = false;    // large values are not kept in parts, as in a store of an earlier release
   bool renames = false;  // a few keys are renamed to each other all the time
   bool cuts = false;     // hashes and sets are cut into pages
 };
@@ -73,7 +72,6 @@ struct Kind {
 DiskEngineOptions options_of(const Kind& kind) {
   DiskEngineOptions options = kOptions;
   options.alone = kind.alone;
-  if (kind.whole) options.allows_parts = false;
   return options;
 }
 
@@ -136,8 +134,8 @@ class Campaign {
  public:
   explicit Campaign(uint64_t seed)
       : seed_(seed), chance_(seed), kind_{seed % 3 == 2, seed % 4 == 1, seed % 5 == 3 ? 3 : 1,
-                                          seed % 2 == 0, seed % 6 == 4, seed % 7 == 6,
-                                          seed % 11 < 3, seed % 13 < 6} {}
+                                          seed % 2 == 0, seed % 6 == 4, seed % 11 < 3,
+                                          seed % 13 < 6} {}
 
   // Gives the number of states; throws std::string with what is wrong.
   uint64_t run() {

@@ -109,7 +109,8 @@ std::string shake(Handshake side, std::string_view bytes, size_t step, bool secr
 void try_handshakes(std::string_view bytes) {
   const size_t steps[] = {1, 37, bytes.size() + 1};
   for (const bool secret : {false, true}) {
-    const LinkIdentity self{kCluster, {2, 0x52}, LinkRole::kReplica, 1, secret ? "s3cret" : ""};
+    const LinkIdentity self{
+        kCluster, {2, 0x52}, LinkRole::kReplica, kFeaturesOf03, secret ? "s3cret" : ""};
     std::string first_dialled, first_dials;
     for (const size_t step : steps) {
       auto dialled = Handshake::accept(

@@ -78,7 +78,7 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
   const Mode mode = knobs.options.mode;
   if (mode == Mode::kGateway || mode == Mode::kCoordinator) knobs.options.gateway_port = 0;
   if (story_.priorities) knobs.options.cluster_priority = static_cast<uint32_t>(random_.below(3));
-  knobs.keeps_values_whole = story_.parts && random_.one_in(8);
+  if (story_.parts) (void)random_.one_in(8);  // The stories in seeds.txt count on this draw.
   knobs.drift_ppm = up_to(998) - 499;
   if (std::abs(knobs.drift_ppm) > 400) mark("clocks that drift");
   knobs.boot_ns = up_to(1'000'000'000'000);

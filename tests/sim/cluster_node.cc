@@ -53,7 +53,6 @@ struct ClusterNode::Process {
     };
     system.gateway = own_gateway.get();
     system.engine.grow_bytes = node.knobs_.grow_bytes;
-    if (node.knobs_.keeps_values_whole) system.engine.allows_parts = false;
     system.move_chunk_bytes = node.knobs_.move_chunk_bytes;
     system.joined = [this] { has_peers = true; };
     if (!node.keeps_data()) {

@@ -31,10 +31,9 @@ namespace holdfast {
 class ClusterNode {
  public:
   struct Knobs {
-    Options options;                  // of the process
-    std::string host;                 // empty: the cluster_host() of its number
-    uint64_t grow_bytes = 0;          // of the data file
-    bool keeps_values_whole = false;  // as a store of an earlier release does
+    Options options;          // of the process
+    std::string host;         // empty: the cluster_host() of its number
+    uint64_t grow_bytes = 0;  // of the data file
     bool network_threads = false;
     bool has_cloud_disk = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;

@@ -42,7 +42,7 @@ class DiskGroup {
     bool up() const { return replica != nullptr; }
   };
 
-  explicit DiskGroup(uint64_t seed, bool in_parts = true) : parts(in_parts), random(seed) {
+  explicit DiskGroup(uint64_t seed) : random(seed) {
     for (const NodeId id : {1U, 2U, 3U}) {
       nodes[id] = std::make_unique<Node>(id, random.next());
       start(*nodes[id]);
@@ -59,9 +59,7 @@ class DiskGroup {
   void start(Node& node) {
     ++node.starts;
     node.start_anew = false;
-    DiskEngineOptions engine = kEngine;
-    engine.allows_parts = parts;
-    node.engine = std::make_unique<DiskEngine>(reactor, node.disk, random, "store", engine);
+    node.engine = std::make_unique<DiskEngine>(reactor, node.disk, random, "store", kEngine);
     ShardOptions options;
     options.checkpoint_log_bytes = 1 << 30;
     options.replica.self.node = node.id;
@@ -212,7 +210,6 @@ class DiskGroup {
     REQUIRE(damage_if_there(node, key, at));
   }
 
-  const bool parts;  // false: every key has one record, however large it is
   SimReactor reactor;
   SeededRandom random;
   std::map<NodeId, std::unique_ptr<Node>> nodes;

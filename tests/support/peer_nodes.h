@@ -21,7 +21,7 @@ inline std::string host(NodeId id) { return "10.0.0." + std::to_string(id); }
 inline Address address(NodeId id) { return Address::tcp(host(id), kPort); }
 inline Member member(NodeId id) { return {id, 0x50 + id}; }
 inline LinkIdentity identity(NodeId id, const std::string& secret = "s3cret") {
-  return {kCluster, member(id), LinkRole::kReplica, 0, secret};
+  return {kCluster, member(id), LinkRole::kReplica, kFeaturesOf03 | kFeature04, secret};
 }
 
 // A node that keeps what it hears.

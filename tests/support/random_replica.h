@@ -6,7 +6,6 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "replica/required_format.h"
 #include "replica/shard.h"
 #include "store/parts/excerpt_reader.h"
 #include "store/types/hyperloglog.h"
@@ -55,7 +54,6 @@ struct RandomReplica {
 
   // Cools as a server does at its memory limit: hashes and sets are cut into pages instead.
   void cut_and_cool() {
-    require_format(shard.engine(), StoreFormat::kOf03);
     keyspace.parts().set_memory(1 << 30, 1 << 30);
     shard.cold_values().cool(UINT64_MAX, 1'000'000, [this](DbId db, Object& object) {
       return shard.checkpoint().reshapes(db, object);

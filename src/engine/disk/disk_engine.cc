@@ -35,9 +35,9 @@ EngineInfo DiskEngine::info() const {
           .durable = options_.wait_for_media,
           .wants_checkpoints = true,
           .refs = true,
-          .parts = store_ && store_->superblocks.allows_parts(),
+          .parts = true,
           .is_new = store_ && store_->hard_states.states().generation == 1,
-          .format = store_ ? store_->superblocks.format() : StoreFormat::kAnyRelease};
+          .format = store_ ? store_->superblocks.format() : StoreFormat::kOf03};
 }
 
 Result<std::vector<RecoveredShard>> DiskEngine::recover(std::optional<ShardId> salvaged,

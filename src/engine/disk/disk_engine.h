@@ -46,7 +46,6 @@ class DiskEngine final : public Engine {
                      RecordsDone done) override;
   void write_large_record(ShardId shard, const RecordKey& key, std::vector<std::string> image,
                           RecordsDone done) override;
-  void use_parts() override { store_->superblocks.use_parts(); }
   bool has_logged_record(ShardId shard, const RecordKey& key, Seq seq) const override;
   void erase_database(ShardId shard, DbId db, Done done) override;
   void replace_records(ShardId shard) override { store_->data.replace_records(shard); }

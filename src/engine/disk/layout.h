@@ -27,7 +27,7 @@
 
 namespace holdfast::disk {
 
-inline constexpr uint32_t kFormat = static_cast<uint32_t>(StoreFormat::kAnyRelease);
+inline constexpr uint32_t kFormat = static_cast<uint32_t>(StoreFormat::kOf03);  // of new stores
 inline constexpr uint32_t kMaxFormat = static_cast<uint32_t>(kNewestFormat);
 inline constexpr uint32_t kOldestFormat = 1;        // that is read; without kLarge in the log
 inline constexpr uint64_t kRegionOffset = 1 << 20;  // of the WAL ring and of the data blocks
@@ -99,7 +99,7 @@ struct Superblock {
   uint64_t wal_blocks = 0;       // size of the ring
   uint64_t durable_block = 0;    // WAL blocks below this were durable when it was written
   CheckpointPointer checkpoint;  // id 0: none yet
-  bool allows_parts = false;     // in a place that versions without parts ignore
+  bool allows_parts = true;      // Only stores below format 4 go by this.
 
   int slot() const { return sequence % 2 == 1 ? 0 : 1; }
 };

@@ -89,7 +89,6 @@ StoreSteps new_store_steps(Disk& disk, const std::string& directory, uint64_t wa
   superblock.uuid = {random.next(), random.next()};
   superblock.sequence = 1;
   superblock.wal_blocks = wal_blocks;
-  superblock.allows_parts = true;  // no older version has used it
   superblock.checkpoint.wal.chain = superblock.uuid.low;
   const uint64_t written = kRegionOffset + std::min(first_blocks, wal_blocks) * kBlock;
   const std::shared_ptr<NewStore> store(new NewStore{disk, directory, superblock, written});

@@ -91,7 +91,7 @@ Facts describe_scrub(const ScrubReport& report) {
 OpenStore::OpenStore(Reactor& reactor, Disk& disk, DiskStore found, const DiskEngineOptions& chosen)
     : options(chosen),
       files(take_files(reactor, disk, found)),
-      superblocks(files, found, options.allows_parts),
+      superblocks(files, found),
       hard_states(files, found.hard_states) {}
 
 void OpenStore::start() {

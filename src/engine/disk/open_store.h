@@ -27,8 +27,6 @@ struct DiskEngineOptions {
   uint64_t grow_bytes = 64ULL << 20;  // the data file grows by at least so much
   bool wait_for_media = true;         // false: completions do not wait (durability interval, none)
   bool accept_uncertain_tail = false;
-  // Whether large values may be kept in parts; not set: as the store says.
-  std::optional<bool> allows_parts = {};
 };
 
 namespace disk {

@@ -28,21 +28,14 @@ Status check_copy(Superblock superblock, int copy, const AlignedBuffer& found) {
 
 }  // namespace
 
-Superblocks::Superblocks(StoreFiles& files, const DiskStore& found,
-                         std::optional<bool> allows_parts)
+Superblocks::Superblocks(StoreFiles& files, const DiskStore& found)
     : files_(files),
       newest_(found.superblock),
       older_(found.older),
-      format_(static_cast<StoreFormat>(std::max(newest_.format, kFormat))),
-      allows_parts_(allows_parts) {}
+      format_(static_cast<StoreFormat>(newest_.format)) {}
 
 WalPosition Superblocks::older_wal() const {
   return older_ && !mutant(Mutant::kTrimOlderLog) ? older_->checkpoint.wal : newest_.checkpoint.wal;
-}
-
-void Superblocks::use_parts() {
-  HF_ASSERT(allows_parts());
-  has_parts_ = true;
 }
 
 // A checkpoint may be writing the other slot, so only the current one is rewritten. That is enough,
@@ -73,9 +66,7 @@ void Superblocks::write(const CheckpointPointer& pointer, uint64_t wal_blocks,
                         uint64_t durable_block, const Done& done) {
   Superblock next = newest_;
   ++next.sequence;
-  next.format =
-      static_cast<uint32_t>(has_parts_ ? std::max(format_, StoreFormat::kLastOf01) : format_);
-  next.allows_parts = allows_parts();
+  next.format = static_cast<uint32_t>(format_);
   next.wal_blocks = wal_blocks;
   next.durable_block = durable_block;
   next.checkpoint = pointer;
@@ -83,7 +74,6 @@ void Superblocks::write(const CheckpointPointer& pointer, uint64_t wal_blocks,
     files_.note(status);
     if (!status.ok()) return done(files_.with_place(status));
     older_ = std::exchange(newest_, next);
-    format_ = std::max(format_, static_cast<StoreFormat>(next.format));
     done(status);
   };
   // A device that put the blocks elsewhere is found out before anything is given up for them.

@@ -11,7 +11,7 @@ namespace holdfast::disk {
 
 class Superblocks {
  public:
-  Superblocks(StoreFiles& files, const DiskStore& found, std::optional<bool> allows_parts);
+  Superblocks(StoreFiles& files, const DiskStore& found);
 
   const Superblock& newest() const { return newest_; }
   const std::optional<Superblock>& older() const { return older_; }
@@ -19,11 +19,7 @@ class Superblocks {
   WalPosition older_wal() const;
 
   StoreFormat format() const { return format_; }
-  bool allows_parts() const {
-    return allows_parts_.value_or(newest_.allows_parts || format_ >= StoreFormat::kOf02);
-  }
-  // As Engine::use_parts and Engine::set_format.
-  void use_parts();
+  // As Engine::set_format.
   Status set_format(StoreFormat format);
 
   // Writes the next superblock, which is the newest when `done` says ok. REQUIRES: all that it
@@ -52,8 +48,6 @@ class Superblocks {
   Superblock newest_;
   std::optional<Superblock> older_;
   StoreFormat format_;  // the highest that any superblock has
-  const std::optional<bool> allows_parts_;
-  bool has_parts_ = false;  // some were written since the store was opened
 };
 
 }  // namespace holdfast::disk

@@ -54,9 +54,6 @@ class OwnDeployment {
   std::string_view refusal() const;
 
   bool node_is_nobody = false;  // The gateway is inside a node that is empty and not admitted.
-  // An older release cannot prove the secret to a gateway, but it can to the node around one. This
-  // tells whether the map has a node at that address which has not done so. It may be empty.
-  std::function<bool(const std::string& address)> is_unproven;
 
  private:
   bool proves_secret(const Introduction& node, std::string_view nonce) const;

@@ -43,7 +43,7 @@ void CommitGuard::connected(NodeId node) {
 
 void CommitGuard::tell(Shard& shard, NodeId node, const LogPosition& commit) {
   const PeerLink* link = role_.peering().net()->link(node);
-  if (link != nullptr && link->has(kFeature03) && commit.seq != 0) {
+  if (link != nullptr && link->up() && commit.seq != 0) {
     shard.replica()->send(CommitIs{commit}, link->peer());
   }
 }

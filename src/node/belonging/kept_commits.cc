@@ -67,7 +67,7 @@ Status KeptCommits::open(const std::string& directory) {
   Status opened = read(directory);
   for (Shard* shard : hooks_.shards()) {
     if (!kept_) {
-      if (shard->engine().info().allows(StoreFormat::kOf03)) shard->replica()->doubt_commits();
+      if (!shard->engine().info().is_old()) shard->replica()->doubt_commits();
     } else if (auto [row, end] = kept_->equal_range(shard->id()); row != end) {
       for (; std::next(row) != end; ++row) shard->replica()->recall_beginning(row->second);
       shard->replica()->recall_commit(row->second);

@@ -3,6 +3,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <iterator>
+
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/reactor/beacon.h"
@@ -79,10 +82,8 @@ Status LabelKeeper::check() {
   return {};
 }
 
-// A single server's store that was never used is as good as an empty one, and has lost its format.
-Status LabelKeeper::opened(const Engine& engine) {
-  const bool of_single = stored_.identity != 0 && stored_.role == Label::Role::kSingle;
-  if (!of_single || engine.info().allows(StoreFormat::kOf03)) return {};
+Status LabelKeeper::forget_single() {
+  if (stored_.identity == 0 || stored_.role != Label::Role::kSingle) return {};
   stored_ = {};
   labelled_ = false;
   role_.peering().set_identity(0);
@@ -98,18 +99,24 @@ Label LabelKeeper::current() const {
   return label;
 }
 
+Status LabelKeeper::write() {
+  const Peering& peering = role_.peering();
+  return peering.identity() != 0 && !peering.brings_data() ? save(current()) : Status();
+}
+
 Status LabelKeeper::look(const Engine& engine) {
   Peering& peering = role_.peering();
   const EngineInfo info = engine.info();
-  const bool finished = info.allows(StoreFormat::kOf03) && options_.engine_type != EngineType::kMem;
-  if (finished && role_.is_single() && peering.identity() == 0) {
+  const bool is_migrated = !info.is_old() && options_.engine_type != EngineType::kMem;
+  if (is_migrated && role_.is_single() && peering.identity() == 0) {
     peering.set_identity(identity_of(std::array{Member{0, engine.identity()}}));
   }
-  // A finished single store without a label is what `holdfast rescue` makes of a store without one.
-  if (finished && peering.identity() == 0 && peering.expected != 0 && peering.brings_data()) {
+  // A single store of format 5 without a label is what `holdfast rescue` makes of a store without
+  // one.
+  if (is_migrated && peering.identity() == 0 && peering.expected != 0 && peering.brings_data()) {
     peering.set_identity(after_rescue(peering.expected));
   }
-  labelled_ = labelled_ || (finished && peering.identity() != 0);
+  labelled_ = labelled_ || (is_migrated && peering.identity() != 0);
   if (system_.gateway != nullptr) {
     OwnDeployment& deployment = system_.gateway->context().deployment;
     deployment.tell(peering.identity(), labelled_);
@@ -125,18 +132,18 @@ Status LabelKeeper::look(const Engine& engine) {
                         .founds = peering.founds});
     if (peering.expected != 0 && !continues(peering.expected, peering.identity())) follow_order();
   }
-  return labelled_ && !peering.brings_data() ? save(current()) : Status();
+  return labelled_ ? write() : Status();
 }
 
 // An order that fails changes nothing. A node that has obeyed one repeats it, and only then do the
-// others expect its deployment. A group that begins with an unfinished store has no identity.
+// others expect its deployment.
 void LabelKeeper::follow_order() {
   Peering& peering = role_.peering();
   for (const NodeId node : peering.net()->nodes()) {
     const PeerLink& link = *peering.net()->link(node);
-    const bool has_begun = link.cluster_identity() != 0 ||
-                           (options_.mode == Mode::kStandalone && link.store().has_data);
-    if (link.up() && link.store().founds && has_begun) peering.expected = link.cluster_identity();
+    if (link.up() && link.store().founds && link.cluster_identity() != 0) {
+      peering.expected = link.cluster_identity();
+    }
   }
 }
 
@@ -200,6 +207,7 @@ std::vector<Problem> LabelKeeper::problems() const {
     found.push_back({"label-copy", "cluster.label_copy cannot be written: " + copy_trouble_});
   }
   if (net == nullptr) return found;
+  std::ranges::move(net->problems(), std::back_inserter(found));
   const bool in_group = options_.mode == Mode::kStandalone;
   if (in_group && peering.expected != 0 && peering.identity() == 0 && !peering.is_empty() &&
       !peering.brings_data()) {

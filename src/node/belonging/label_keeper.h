@@ -1,5 +1,5 @@
 // LabelKeeper: checks a store's label before the store is opened, writes the label once the node
-// has an identity and its upgrade is finished, and tells peers and the node's gateway of it.
+// has an identity, and tells peers and the node's gateway of it.
 //
 // cluster.label_copy names a second copy outside of data.dir. By that, a machine remembers its
 // deployment while data.dir is empty or another's.
@@ -25,8 +25,10 @@ class LabelKeeper {
 
   // Refuses a label that contradicts the settings. It writes nothing.
   Status check();
-  // REQUIRES: the store is open, and has its first format.
-  Status opened(const Engine& engine);
+  // A single server's store that was never used is as good as an empty one.
+  Status forget_single();
+  // Writes the label at once, if the node has an identity.
+  Status write();
   // Called at the end of each turn. An error is a failed write. REQUIRES: the role has recovered.
   Status look(const Engine& engine);
 

@@ -36,15 +36,6 @@ bool is_nobodys_copy(const Shard& copy) {
   return !was_member && core.last().seq != 0;
 }
 
-// Leaves out what the version at the other end of the link would refuse.
-NodeReport as_known(NodeReport report, const PeerLink& link) {
-  if (!link.has(kFeatureMoves)) report.zone.clear();
-  if (link.has(kFeatureWatch)) return report;
-  report.unheard.clear();
-  for (ReplicaReport& replica : report.replicas) replica.damaged = false;
-  return report;
-}
-
 }  // namespace
 
 ClusterAgent::ClusterAgent(const NodeSystem& system, const Options& options, Hooks hooks)
@@ -112,14 +103,14 @@ ReplicaHooks ClusterAgent::replica_hooks() {
   return hooks;
 }
 
-Status ClusterAgent::start(StoreId store, const std::string& resp_address, bool takes_parts) {
+Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
   self_.store = store;
   resp_address_ = resp_address;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](const Member& peer, bool up) { on_link(peer, up); };
   peers_ = std::make_unique<PeerNet>(reactor_, system_.net, system_.random,
-                                     link_identity(options_, self_, takes_parts), system_.peers,
+                                     link_identity(options_, self_), system_.peers,
                                      std::move(hooks), system_.nonce);
   if (options_.mode == Mode::kStorage) {
     const Status listening = peers_->listen(Address::parse(options_.cluster_listen).value());
@@ -207,7 +198,8 @@ void ClusterAgent::on_message(const Message& message) {
     }
     return;
   }
-  // Older coordinators take a stranger for a new store, and would have its copies overwritten.
+  // Copies stay as they are until the coordinators have sent a migrated map.
+  if (map_.is_old() || hooks_.has_old_store()) return;
   const Member& from = message.from;
   if (refuses_map_ && (from == kCoordinatorMember || !map_.knows_store(from.store))) return;
   if (comes_late_) return;
@@ -248,13 +240,15 @@ void ClusterAgent::tell_map() {
 
 void ClusterAgent::take_map(const MapIs& message, bool kept) {
   const bool newer = message.revision > map_.revision || mutant(Mutant::kTakeOlderMap);
-  const bool adds_identity =
-      message.revision == map_.revision && map_.identity == 0 && message.identity != 0;
-  if ((!newer && !adds_identity) || message.map == nullptr) return;
+  if (!newer || message.map == nullptr) return;
   Result<ClusterMap> decoded = decode_cluster_map(*message.map);
   if (!decoded.ok() || decoded.value().revision != message.revision) {
     log_warning("a cluster map that cannot be read", {{"why", decoded.status().message()}});
     return;
+  }
+  if (!kept && decoded.value().is_old()) {
+    if (std::exchange(was_sent_old_map_, true)) return;
+    return log_warning("a cluster map is refused", {{"why", refusal_text(Refusal::kOlderRelease)}});
   }
   // A clone has its new identity only in its label.
   decoded.value().identity =
@@ -271,6 +265,8 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
   slots_ = SlotOwners(map_);
   if (identity() == 0) set_identity(map_.identity);
   look_for_coordinators();
+  if (map_.is_old()) return;  // It only says which cluster is this node's.
+  if (hooks_.has_old_store() && !map_.shards.empty()) migrate();
   if (kept_ != nullptr) kept_->keep(message.revision, message.map, map_.identity);
   if (hooks_.look_at_devices && !kept) hooks_.look_at_devices(map_);
   if (options_.mode == Mode::kStorage) {
@@ -319,9 +315,9 @@ bool ClusterAgent::knows_store(const Member& store) const {
   return is_coordinator(store.node) ? !refuses_map_ : map_.knows_store(store.store);
 }
 
-// Where an older version has left one of the two maps without an identity, they are of the same
-// cluster if the old one knows at least half of the members of a shard. Fewer prove nothing: older
-// coordinators make strangers members, though never a majority, since those do not answer.
+// A kept map without an identity is of the same cluster if it knows at least half of the members of
+// a shard. Fewer prove nothing: the releases without identities made strangers members, though
+// never a majority, since those did not answer.
 bool ClusterAgent::is_foreign(const ClusterMap& map) const {
   if (map.identity != 0 && identity() != 0) return map.identity != identity();
   if (map_.shards.empty()) return !may_join(map.identity);
@@ -494,11 +490,7 @@ void ClusterAgent::report() {
   }
   report.zone = options_.cluster_zone;
   report.unheard = unheard();
-  for (const GroupMember& coordinator : coordinators_) {
-    const PeerLink* link = peers_->link(coordinator.node);
-    if (link == nullptr) continue;
-    peers_->send_to(coordinator.node, {0, 0, self_, kCoordinatorMember, as_known(report, *link)});
-  }
+  send_to_coordinators({0, 0, self_, kCoordinatorMember, std::move(report)});
   constexpr int64_t kLoadsNs = 1'000'000'000;
   const bool moving = std::ranges::any_of(shards_, [](const auto& each) {
     return each.second.moves != nullptr && each.second.moves->active();
@@ -512,12 +504,7 @@ void ClusterAgent::report() {
 
 void ClusterAgent::report_weights() {
   weights_told_ns_ = reactor_.clock().boot_ns();
-  if (!hooks_.weights) return;
-  const Message message{0, 0, self_, kCoordinatorMember, hooks_.weights()};
-  for (const GroupMember& coordinator : coordinators_) {
-    const PeerLink* link = peers_->link(coordinator.node);
-    if (link != nullptr && link->has(kFeatureBalance)) peers_->send_to(coordinator.node, message);
-  }
+  if (hooks_.weights) send_to_coordinators({0, 0, self_, kCoordinatorMember, hooks_.weights()});
 }
 
 std::vector<NodeId> ClusterAgent::unheard() const {
@@ -530,7 +517,7 @@ std::vector<NodeId> ClusterAgent::unheard() const {
   return nodes;
 }
 
-// What the map has to follow; only where slots may move does everybody know the message.
+// Tells what the map has to follow.
 void ClusterAgent::report_loads() {
   if (!map_.elastic || peers_ == nullptr) return;
   loads_told_ns_ = reactor_.clock().boot_ns();
@@ -551,7 +538,7 @@ bool ClusterAgent::publish(const Published& message) {
   bool to_all = true;
   for (const NodeRecord& node : map_.nodes) {
     const PeerLink* link = peers_->link(node.id);
-    if (link == nullptr || !link->has(kFeaturePublished)) continue;
+    if (link == nullptr || !link->up()) continue;
     const Message to_node{0, 0, self_, {node.id, 0}, message};
     if (peers_->send(to_node) != SendResult::kQueued) to_all = false;
   }
@@ -559,8 +546,7 @@ bool ClusterAgent::publish(const Published& message) {
 }
 
 bool ClusterAgent::send_step(NodeId to, ShardId shard, std::string step) {
-  const PeerLink* link = peers_ == nullptr ? nullptr : peers_->link(to);
-  if (link == nullptr || !link->has(kFeatureTransactions)) return false;
+  if (peers_ == nullptr || to == self_.node) return false;
   const TransactionStep body{std::make_shared<const std::string>(std::move(step))};
   return peers_->send({shard, 0, self_, {to, 0}, body}) == SendResult::kQueued;
 }
@@ -568,17 +554,15 @@ bool ClusterAgent::send_step(NodeId to, ShardId shard, std::string step) {
 void ClusterAgent::ask_to_evict(Shard& shard, const Evict& evict) {
   const Member& primary = shard.replica()->core().leader();
   const PeerLink* link = peers_ == nullptr ? nullptr : peers_->link(primary.node);
-  if (link != nullptr && link->has(kFeatureEvict)) shard.replica()->send(evict, primary);
+  if (link != nullptr && link->up()) shard.replica()->send(evict, primary);
 }
 
-bool ClusterAgent::ask_for_commit(Shard& copy) {
+void ClusterAgent::ask_for_commit(Shard& copy) {
   const ClusterShard* shard = map_.shard(copy.id());
   const PeerLink* link = shard == nullptr ? nullptr : peers_->link(shard->primary().node);
-  if (link == nullptr || !link->up()) return true;
-  if (!link->has(kFeature03)) return false;
+  if (link == nullptr || !link->up()) return;
   Replica& replica = *copy.replica();
   replica.send(CommitIs{replica.possible_commit(), CommitIs::kAsked}, shard->primary());
-  return true;
 }
 
 // --- what others ask ---

@@ -45,6 +45,7 @@ class ClusterAgent final : public Peering {
     // This node is to have no copy of it any more, and is to promise that epoch before it goes.
     // `may_be_last`: the copy may have data that no other has.
     std::function<void(ShardId, Epoch, bool may_be_last)> let_go = {};
+    std::function<bool()> has_old_store = [] { return false; };
     std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
     std::function<Weights()> weights = {};
     std::function<void(NodeId, std::string_view)> step = {};  // of a cross-shard transaction
@@ -75,7 +76,7 @@ class ClusterAgent final : public Peering {
   std::vector<HeldSlots> slots_of(ShardId id) const;
   // Listens, if other nodes are to reach this one, and looks for the coordinators. `store` 0: it
   // keeps no data. `resp_address`: where clients reach it.
-  Status start(StoreId store, const std::string& resp_address, bool takes_parts = false);
+  Status start(StoreId store, const std::string& resp_address);
 
   const ClusterMap& map() const { return map_; }
   const SlotOwners& slots() const { return slots_; }
@@ -89,7 +90,7 @@ class ClusterAgent final : public Peering {
   // Sends it to the shard's primary, if that is known and understands it.
   void ask_to_evict(Shard& shard, const Evict& evict);
   // See LeftCopies::Hooks::ask_primary.
-  bool ask_for_commit(Shard& copy);
+  void ask_for_commit(Shard& copy);
   std::string client_address(NodeId node) const override;
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;
@@ -145,8 +146,9 @@ class ClusterAgent final : public Peering {
   int64_t loads_told_ns_ = 0, weights_told_ns_ = 0;
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
-  bool refuses_map_ = false;  // the newest one that was sent, as foreign
-  bool comes_late_ = false;   // that map would replace the data of a single server here
+  bool was_sent_old_map_ = false;  // and has said so in the log
+  bool refuses_map_ = false;       // the newest one that was sent, as foreign
+  bool comes_late_ = false;        // that map would replace the data of a single server here
   Lifetime lifetime_;
 };
 

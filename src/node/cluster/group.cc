@@ -88,6 +88,7 @@ ReplicaHooks Group::replica_hooks() {
   hooks.rank = [this, alive = lifetime_.alive()](NodeId node) {
     return *alive ? ranks.of(node) : 0;
   };
+  hooks.on_lead = lifetime_.guard([this](const ReplicaCore& core) { migrate_as_primary(core); });
   return hooks;
 }
 
@@ -112,9 +113,7 @@ Status Group::start(Shard& shard) {
 
 Status Group::listen(Shard& shard, const GroupMember& own) {
   shard_ = &shard;
-  was_finished_ = shard.engine().info().allows(StoreFormat::kOf03);
-  LinkIdentity identity =
-      link_identity(options_, shard.replica()->core().self(), shard.engine().info().parts);
+  LinkIdentity identity = link_identity(options_, shard.replica()->core().self());
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](Member peer, bool up) {
@@ -198,27 +197,45 @@ bool Group::may_belong_with(const PeerLink& link) const {
 }
 
 // Only a group that has made this store a member speaks to its replica, and that admits it.
+// An old store is migrated before it takes entries from a primary that is.
 bool Group::follows_identity_of(NodeId node) {
-  const PeerLink* link = identity() != 0 ? nullptr : peers_->link(node);
+  const PeerLink* link = peers_->link(node);
   if (link == nullptr) return true;
-  if (!may_belong_with(*link)) return false;
-  set_identity(link->cluster_identity());
+  if (identity() == 0) {
+    if (!may_belong_with(*link)) return false;
+    set_identity(link->cluster_identity());
+  }
+  if (shard_->engine().info().is_old() && link->store().format >= StoreFormat::kOf03 &&
+      (link->cluster_identity() != 0 || shard_->replica()->core().leader().node == node)) {
+    migrate();
+  }
   return true;
 }
 
-// A group that an earlier release has founded gets its identity when its upgrade is finished.
-// Coordinators leave this to their map. REQUIRES: this member is the primary.
+// An old log has entries only from primaries that were old too, and those of this release change no
+// members. The first entry of this epoch has settled any change that was under way. So whoever gets
+// here has the same voters, even if another got here before and crashed. Coordinators leave the
+// identity to their map.
+void Group::migrate_as_primary(const ReplicaCore& core) {
+  if (identity() == 0 && options_.mode != Mode::kCoordinator) {
+    set_identity(identity_of(core.members()));
+  }
+  migrate();
+}
+
+// The members may have changed since a store of format 5 lost its label, so its primary has to
+// hear from all voters that they have no identity. REQUIRES: this member is the primary.
 void Group::draw_identity() {
   if (identity() != 0 || options_.mode == Mode::kCoordinator) return;
-  if (!shard_->engine().info().allows(StoreFormat::kOf03)) return;
+  if (shard_->engine().info().is_old()) return;
   const std::vector<Member>& voters = shard_->replica()->core().members();
   const auto has_none = [this](const Member& voter) {
     return voter == peers_->self() ||
            (peer(voter.node).up && peers_->link(voter.node)->cluster_identity() == 0);
   };
-  if (!std::ranges::all_of(voters, has_none)) return;
-  // Only a store that was finished already can have lost the label that its machine remembers.
-  set_identity(expected != 0 && was_finished_ ? expected : identity_of(voters));
+  if (std::ranges::all_of(voters, has_none)) {
+    set_identity(expected != 0 ? expected : identity_of(voters));
+  }
 }
 
 // Coordinators also hear storage nodes, which their handshakes have checked. Coordinators that are
@@ -308,8 +325,7 @@ void Group::form() {
 // format and the identity to their map.
 void Group::found(const Membership& members) {
   log_info("the group is formed", {{"members", members.voters.size()}});
-  StoreFormat format =
-      options_.mode == Mode::kCoordinator ? StoreFormat::kAnyRelease : kNewestFormat;
+  StoreFormat format = kNewestFormat;
   Identity known = identity();  // A founder may have its label already.
   for (const Member& voter : members.voters) {
     const PeerLink* link = peers_->link(voter.node);
@@ -317,8 +333,10 @@ void Group::found(const Membership& members) {
     format = std::min(format, link->readable_format());
     if (known == 0) known = link->cluster_identity();
   }
-  require_format(shard_->engine(), format);
-  if (format >= StoreFormat::kOf03) set_identity(known != 0 ? known : identity_of(members.voters));
+  if (options_.mode != Mode::kCoordinator) {
+    require_format(shard_->engine(), format);
+    set_identity(known != 0 ? known : identity_of(members.voters));
+  }
   shard_->replica()->step(Found{members});
 }
 
@@ -581,8 +599,7 @@ GroupPeer group_peer(const PeerNet& peers, NodeId node) {
   const PeerStats& stats = link->stats();
   peer.up = link->up();
   if (peer.up) peer.member = link->peer();
-  peer.knows_feeds = link->has(kFeatureFeeds);
-  peer.knows_newest_format = link->readable_format() == kNewestFormat;
+  peer.knows_newest_format = peer.up && link->readable_format() == kNewestFormat;
   peer.is_stranger = link->stranger() != 0;
   peer.has_newest_format =
       peer.up && link->store().format >= kNewestFormat && link->cluster_identity() != 0;

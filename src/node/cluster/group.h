@@ -61,6 +61,8 @@ class Group final : public Peering {
   // After it has recovered: listens for the others and looks for them. Called again when the
   // options name other members.
   Status start(Shard& shard);
+  // The first primary that an old store has in this release gives the group its identity.
+  void migrate_as_primary(const ReplicaCore& core);
   // Those that the options name and that have new stores become members, if this one has always
   // been alone.
   void take_in_members();
@@ -120,7 +122,6 @@ class Group final : public Peering {
   std::map<NodeId, Unbound> unformed_;  // who said so
   bool takes_in_ = false;               // who is unformed
   std::set<NodeId> outsiders_;          // These were last seen with data of their own.
-  bool was_finished_ = false;           // The store had the format with labels when it started.
   // As the others know this member since it listens for them, whatever the options say later.
   struct Known {
     uint64_t cluster = 0;

@@ -54,6 +54,9 @@ Status GroupRole::recover(const std::vector<RecoveredShard>& found) {
   shards_.add(only_shard());
   // A single server that had company once elects itself, when no lease can be left of that time.
   while (single && system_.turn && !only_shard().serves()) system_.turn(true);
+  if (only_shard().serves() && only_shard().engine().info().is_old()) {
+    group_.migrate_as_primary(only_shard().replica()->core());
+  }
   if (devices_ == nullptr) return {};
   status = devices_->open(only_shard().engine().identity());
   if (!status.ok()) return status;

@@ -38,9 +38,10 @@ void LeftCopies::ask(Shard& shard, Epoch epoch, uint64_t revision, int tries_lef
   const CommitIs& answer = answers_[shard.id()];
   if (answer.kind == CommitIs::kLost)
     return set_aside(shard, epoch, revision, SetAside::kLostWrites);
-  if (answer.at == commit || shard.snapshots()->installing() || !hooks_.ask_primary(shard)) {
+  if (answer.at == commit || shard.snapshots()->installing()) {
     return leave(shard, epoch, revision);
   }
+  hooks_.ask_primary(shard);
   if (tries_left == 0) return set_aside(shard, epoch, revision);
   const auto again = [=, this, &shard] { ask(shard, epoch, revision, tries_left - 1); };
   reactor_.run_after(kPollMs, lifetime_.guard(again));

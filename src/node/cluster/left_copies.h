@@ -42,8 +42,8 @@ class LeftCopies {
     std::function<void()> forgotten;                 // one of them, by the device
     // The node may have no other copy, through which it would learn of this.
     std::function<void(const Status&)> write_failed;
-    // Sends that question, if it can. False: the primary's release does not know it.
-    std::function<bool(Shard&)> ask_primary;
+    // Sends that question, if it can.
+    std::function<void(Shard&)> ask_primary;
   };
 
   // Both references outlive it.

@@ -50,8 +50,6 @@ class NodeRole {
     return options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
   }
   virtual Peering& peering() = 0;
-  // See OwnDeployment::is_unproven.
-  virtual bool is_unproven(const std::string& /*address*/) const { return false; }
   // The node's own gateway knows it by this address, even after CONFIG SET has changed its port.
   virtual std::string address_at_gateway() {
     return peering().client_address(options_.cluster_node);
@@ -66,16 +64,11 @@ class NodeRole {
   // Opens the store and returns its shards. The store of another kind of node is refused: it is no
   // use here, and would be none there any more. The engine outlives the role.
   virtual Result<std::vector<RecoveredShard>> open(Engine& engine) = 0;
-  // A new single server has no release to go back to. But if its store joins others before it is
-  // used, it must not finish their upgrade.
-  Status set_first_format(Engine& engine, const std::vector<RecoveredShard>& found) const {
-    if (is_single()) return engine.info().is_new ? engine.set_format(kNewestFormat) : Status();
-    const bool has_joined =
-        has_kept_map() || std::ranges::any_of(found, [](const RecoveredShard& shard) {
-          return is_used(shard) || shard.hard_state != HardState();
-        });
-    if (has_joined || !engine.info().allows(StoreFormat::kOf02)) return {};
-    return engine.set_format(StoreFormat::kAnyRelease);
+  // The store has never been in a group or cluster, and has no data.
+  bool is_unused(const std::vector<RecoveredShard>& found) const {
+    return !has_kept_map() && std::ranges::none_of(found, [](const RecoveredShard& shard) {
+      return is_used(shard) || shard.hard_state != HardState();
+    });
   }
   // Loads the shards that open() has returned, and then the devices.
   virtual Status recover(const std::vector<RecoveredShard>& found) = 0;

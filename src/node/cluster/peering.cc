@@ -7,11 +7,9 @@
 
 namespace holdfast {
 
-LinkIdentity Peering::link_identity(const Options& options, const Member& self,
-                                    bool takes_parts) const {
+LinkIdentity Peering::link_identity(const Options& options, const Member& self) const {
   return {.cluster = options.cluster_id,
           .self = self,
-          .features = takes_parts ? kFeatureParts : 0,
           .secret = options.cluster_secret,
           .cluster_identity = identity(),
           .previous_secret = options.cluster_previous_secret,
@@ -74,14 +72,13 @@ void Peering::announce_rank(const Options& options, bool full) {
 }
 
 void Peering::connected(NodeId node) {
-  if (!net()->link(node)->has(kFeatureBalance)) ranks.set(node, {});
   send_rank(node);
   on_connected(node);
 }
 
 void Peering::send_rank(NodeId to) {
   PeerNet& peers = *net();
-  if (!peers.link(to)->has(kFeatureBalance)) return;
+  if (!peers.link(to)->up()) return;
   peers.send({0, 0, peers.self(), {to, 0}, ranks.told(peers.self().node)});
 }
 

@@ -58,13 +58,15 @@ class Peering {
   // Is offered each message first, and returns true for those that are about no shard and no map.
   std::function<bool(const Message&)> on_notice = [](const Message&) { return false; };
   std::function<void(NodeId)> on_connected = [](NodeId) {};
+  // Brings an old store to format 5, under identity() if there is one. It waits for the device.
+  std::function<void()> migrate = [] {};
   Ranks ranks;  // of this node and its peers
 
  protected:
   // Tells all peers if this node's rank has changed. REQUIRES: net().
   void announce_rank(const Options& options, bool full);
   void connected(NodeId node);
-  LinkIdentity link_identity(const Options& options, const Member& self, bool takes_parts) const;
+  LinkIdentity link_identity(const Options& options, const Member& self) const;
 
   std::unique_ptr<PeerNet> peers_;
 

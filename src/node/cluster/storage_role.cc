@@ -59,9 +59,11 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   };
   hooks.look_at_devices = [this](const ClusterMap& map) { devices_.look_at(map); };
   hooks.map_changed = [this](const ClusterMap& map) {
+    has_joined_ = true;
     assign_slots(false);
     if (system_.gateway != nullptr) system_.gateway->set_map(map);
   };
+  hooks.has_old_store = [this] { return engine_->info().is_old(); };
   hooks.slots_changed = [this] { assign_slots(true); };
   hooks.commands = [this] { return server_->stats().commands_processed; };
   hooks.weights = [this] { return server_->executor().slot_stats().weights(); };
@@ -82,17 +84,10 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   return hooks;
 }
 
-// The map of a clone has the original's addresses, until each of its own nodes has reported.
-bool StorageRole::is_unproven(const std::string& address) const {
-  return std::ranges::any_of(agent_.map().nodes, [&](const NodeRecord& node) {
-    return node.resp_address == address && !agent_.peer(node.id).up;
-  });
-}
-
 LeftCopies::Hooks StorageRole::left_hooks() {
   LeftCopies::Hooks hooks;
   hooks.is_kept = [this](uint64_t revision) { return agent_.has_kept(revision); };
-  hooks.ask_primary = [this](Shard& copy) { return agent_.ask_for_commit(copy); };
+  hooks.ask_primary = [this](Shard& copy) { agent_.ask_for_commit(copy); };
   hooks.forgotten = [this] {
     if (!hooks_.stopping()) agent_.host_missing();
   };
@@ -176,8 +171,8 @@ Status StorageRole::join(Server& server) {
   const std::vector<Address> addresses = server.addresses();
   std::string announced = options_.cluster_announce;
   if (announced.empty() && !addresses.empty()) announced = addresses[0].to_string();
-  Status started = agent_.start(engine_->identity(), announced, engine_->info().parts);
-  has_joined_ = true;
+  Status started = agent_.start(engine_->identity(), announced);
+  has_joined_ = !agent_.map().is_old();
   if (started.ok() && system_.joined) system_.joined();
   return started;
 }

@@ -24,7 +24,6 @@ class StorageRole final : public NodeRole {
   std::vector<Shard*> hosted() const override;
   NodeDevices* devices() override { return &devices_; }
 
-  bool is_unproven(const std::string& address) const override;
   void add_hooks(ServerHooks& hooks) override;
   Result<std::vector<RecoveredShard>> open(Engine& engine) override;
   Status recover(const std::vector<RecoveredShard>& found) override;
@@ -49,7 +48,7 @@ class StorageRole final : public NodeRole {
   std::map<ShardId, HostedShard> hosted_;
   Shards shards_;  // those
   NodeDevices devices_;
-  bool has_joined_ = false;       // Until then, the only map is the one that was kept.
+  bool has_joined_ = false;       // Until then, no map has said which copies the store had.
   bool awaits_room_ = false;      // for copies of devices; it is looked again
   bool was_made_single_ = false;  // the store, which is a storage node's now
   Lifetime lifetime_;

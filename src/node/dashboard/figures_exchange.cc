@@ -13,7 +13,7 @@ void add_load(const Figures& figures, LoadPoint* point) {
   point->commands += figures.commands;
   point->commit_median_us = std::max(point->commit_median_us, figures.commit_median_us);
   point->commit_p99_us = std::max(point->commit_p99_us, figures.commit_p99_us);
-  if (!figures.more || !figures.more->usage) {  // an older version
+  if (!figures.more || !figures.more->usage) {
     point->others += figures.commands;
     point->memory_bytes += figures.memory_bytes;
     return;
@@ -65,14 +65,9 @@ void FiguresExchange::each_second() {
 
 void FiguresExchange::tell(PeerNet& net, NodeId node) const {
   const PeerLink* link = net.link(node);
-  if (link == nullptr || !link->has(kFeatureFigures)) return;
-  Figures figures = told_.at(self_).figures;
-  if (!link->has(kFeatureMoreFigures)) figures.more.reset();
-  if (figures.more && !link->has(kFeatureUsage)) figures.more->usage.reset();
-  if (figures.more && figures.more->usage && !link->has(kFeature02)) {
-    figures.more->usage->resident_bytes.reset();
+  if (link != nullptr && link->up()) {
+    net.send({0, 0, net.self(), {node, 0}, told_.at(self_).figures});
   }
-  net.send({0, 0, net.self(), {node, 0}, std::move(figures)});
 }
 
 void FiguresExchange::add_point() {

@@ -251,7 +251,7 @@ class Teller {
     if (node->id == server_.options().cluster_node) return;  // they are told already
     const std::string of =
         who.empty() ? "" : std::string(who) + " " + std::to_string(node->id) + ": ";
-    std::vector<std::string> names;  // Older releases tell none.
+    std::vector<std::string> names;
     if (told->more && told->more->usage) names = told->more->usage->problem_names;
     names.resize(told->problems.size());
     for (size_t i = 0; i < names.size(); ++i) {

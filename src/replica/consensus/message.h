@@ -114,7 +114,7 @@ struct ReplicaReport {
   bool hears_leader = false;  // of the epoch, lately
   // It is what a single server had, and nobody has been promised anything of it since.
   bool single = false;
-  bool damaged = false;  // it lacks records or the end of its log; sent with kFeatureWatch only
+  bool damaged = false;  // it lacks records or the end of its log
 
   bool operator==(const ReplicaReport&) const = default;
 };
@@ -130,15 +130,15 @@ struct NodeReport {
   std::string resp_address;  // for clients
   std::vector<ReplicaReport> replicas;
   std::vector<NodeId> suspects;  // nodes that it cannot reach, or that do not answer
-  std::string zone = {};         // told to who knows moves
-  // Storage nodes to which its link does not work, at most kMaxSuspects; with kFeatureWatch only.
+  std::string zone = {};
+  // Storage nodes to which its link does not work, at most kMaxSuspects.
   std::vector<NodeId> unheard = {};
 };
 // From a coordinator: what is decided (cluster_map.h).
 struct MapIs {
   uint64_t revision = 0;
   Bytes map;
-  uint64_t identity = 0;  // ClusterMap::identity; sent only with kFeatureIdentity
+  uint64_t identity = 0;  // ClusterMap::identity
 };
 // From the coordinator to a primary: let that member lead, in order. HandedOver is the answer.
 struct HandOverTo {
@@ -301,7 +301,6 @@ struct SlowCommand {
   uint64_t took_us = 0;
   std::string text;  // its first words
 };
-// The part of MoreFigures that is sent only to nodes that offered kFeatureUsage.
 struct UsageFigures {
   static constexpr size_t kMaxBusiest = 12;
   uint64_t memory_limit = 0, memory_counted = 0;  // the bytes that count toward that limit
@@ -309,12 +308,10 @@ struct UsageFigures {
   uint64_t hits = 0, misses = 0, evicted = 0, expired = 0;     // keys
   std::vector<std::pair<std::string, uint64_t>> busiest = {};  // calls in about the last minute
   std::vector<std::pair<ShardId, int64_t>> backups = {};       // see Followers::backed_up_ms()
-  std::optional<uint64_t> resident_bytes = {};                 // only with kFeature02
-  // The rest is sent only behind resident_bytes.
+  std::optional<uint64_t> resident_bytes = {};
   std::string note = {};                        // for operators, of a slow layout
   std::vector<std::string> problem_names = {};  // of Figures::problems
 };
-// The part of Figures that is sent only to nodes that offered kFeatureMoreFigures.
 struct MoreFigures {
   static constexpr size_t kMaxLinks = 1024;
   uint64_t device_bytes = 0, device_free_bytes = 0;  // of its file system; both 0: not known
@@ -375,9 +372,8 @@ struct Evict {
 
 // A node tells each peer about its store, when they connect and after each change.
 struct StoreIs {
-  StoreFormat format = StoreFormat::kAnyRelease;
-  bool parts = false;  // The store takes values in parts, which it may not have at the handshake.
-  // The rest is sent only with kFeature03.
+  StoreFormat format = StoreFormat::kOf03;
+  bool parts = false;  // The store takes values in parts.
   bool has_data = false;
   bool awaits_founding = false;  // The node begins no deployment without an order.
   bool founds = false;           // It has that order.

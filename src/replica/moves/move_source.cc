@@ -23,7 +23,6 @@ constexpr uint64_t kMostEntryBytes = UINT32_MAX - (16 << 20);
 
 void add_to(EntryWriter& writer, const Effect& effect) {
   if (!writer.open()) writer.begin({});
-  if (effect.db != 0) writer.require(kEntryVersionShared);  // an older target refuses the move
   writer.add(effect);
 }
 
@@ -62,15 +61,13 @@ uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
 }
 
 MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
-                       bool knows_databases, size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room,
-                       SendChunk send)
+                       size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room, SendChunk send)
     : reactor_(reactor),
       shard_(shard),
       slots_(move.slots),
       stream_(pull.stream),
       move_(move.id),
       wants_libraries_(pull.wants_libraries),
-      knows_databases_(knows_databases),
       chunk_bytes_(chunk_bytes),
       pause_ns_(std::move(pause_ns)),
       has_room_(std::move(has_room)),
@@ -104,7 +101,7 @@ uint32_t MoveSource::next_slot() const {
 void MoveSource::begin_at(uint32_t slot) {
   const SlotRange rest{static_cast<SlotId>(slot), slots_.last};
   add(Effect::empty(slots_image(rest)));
-  for (DbId db = 1; db < kDbCount && knows_databases_; ++db) {
+  for (DbId db = 1; db < kDbCount; ++db) {
     if (rest.has(database_slot(db))) add(Effect::empty(db, slots_image(kAllSlots)));
   }
 }

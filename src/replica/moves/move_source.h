@@ -47,10 +47,9 @@ class MoveSource {
   using PauseNs = std::function<int64_t()>;
   using HasRoom = std::function<bool()>;  // for one more chunk, of any size
 
-  // The shard outlives it, and has the slots. `knows_databases`: the target's version does.
-  MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
-             bool knows_databases, size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room,
-             SendChunk send);
+  // The shard outlives it, and has the slots.
+  MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
+             PauseNs pause_ns, HasRoom has_room, SendChunk send);
   MoveSource(const MoveSource&) = delete;
   MoveSource& operator=(const MoveSource&) = delete;
 
@@ -99,7 +98,6 @@ class MoveSource {
   const uint64_t stream_;
   const MoveId move_;
   const bool wants_libraries_;
-  const bool knows_databases_;
   const size_t chunk_bytes_;
   const PauseNs pause_ns_;
   const HasRoom has_room_;

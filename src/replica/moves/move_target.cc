@@ -133,7 +133,6 @@ bool MoveTarget::apply(const Pulled& chunk) {
     shard_.begin_move(reactor_.clock().wall_ms());
     for (const Effect& effect : effects) {
       if (effect.type == EffectType::kRemember && mutant(Mutant::kForgetOutcomes)) continue;
-      // A cluster that uses no other database writes nothing that older versions cannot read.
       if (effect.type == EffectType::kEmptyDb && keyspace.size(effect.db) == 0) continue;
       const bool of_spread = effect.type == EffectType::kEmpty;
       shard_.emit(of_spread ? Effect::empty_spread(keyspace, effect.value) : effect);

@@ -283,10 +283,8 @@ void Moves::receive(const Message& message) {
     }
     if (pull->committed != 0) return;  // of a stream that was this shard's last primary's
     source_.reset();
-    const PeerLink* link = hooks_.links.link ? hooks_.links.link(message.from.node) : nullptr;
-    const bool knows_databases = link == nullptr || !link->up() || link->has(kFeatureShared);
     source_ = std::make_unique<MoveSource>(
-        reactor_, shard_, *move_, *pull, knows_databases, hooks_.chunk_bytes,
+        reactor_, shard_, *move_, *pull, hooks_.chunk_bytes,
         [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause_ns() : 0; },
         [this, to = message.from] {
           return hooks_.links.has_room(to, move_->to, FrameType::kPulled);

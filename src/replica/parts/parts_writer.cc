@@ -13,7 +13,7 @@ namespace holdfast {
 
 bool PartsWriter::has_many_pending(const Object& object) const {
   constexpr uint64_t kShareOfLarge = 16;  // 1,024 pending entries
-  return object.type() == ObjectType::kStream && engine_.info().allows(StoreFormat::kOf02) &&
+  return object.type() == ObjectType::kStream &&
          logged_memory(object) >= keyspace_.limits().large_bytes / kShareOfLarge;
 }
 
@@ -44,7 +44,6 @@ bool PartsWriter::wants_cut(const Object& object) const {
   constexpr uint64_t kShareOfLarge = 16;  // 64 KiB, which a disk reads about as fast as a page
   const PartStore& store = keyspace_.parts();
   if (object.encoding() != Encoding::kHashtable || !store.cools() || !engine_.info().parts ||
-      !engine_.info().allows(StoreFormat::kOf03) ||
       !PagedTable::can_take(object.type(), object.collection())) {
     return false;
   }
@@ -128,7 +127,6 @@ bool PartsWriter::prepare(DbId db, Object& object) {
 void PartsWriter::queue_base(Parts& base) {
   if (base.bytes() < queued_of_base_ + keyspace_.limits().large_bytes) return;
   queued_of_base_ = base.bytes();
-  engine_.use_parts();
   const Hold hold(base);
   std::vector<Part*> fresh;
   for (Part* part = hold.first(false); part != nullptr && part->ref == 0;
@@ -147,7 +145,6 @@ bool PartsWriter::begin(DbId db, const Object& object) {
   }
   if (value->log) keyspace_.parts().adopt(value->log->parts(), db, kPendingLog, object.key());
   keyspace_.parts().adopt(value->hold.parts(), db, object.type(), object.key());
-  engine_.use_parts();
   values_.push_back({std::move(*value), groups_memory(object, keyspace_.limits())});
   return true;
 }

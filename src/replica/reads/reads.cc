@@ -45,8 +45,8 @@ void Reads::receive(const Message& message) {
 bool Reads::may_ask_primary() const {
   const ReplicaCore& core = host_.replica.core();
   const bool has_rested = host_.reactor.clock().mono_ns() >= rests_until_ns_;
-  return core.role() == Role::kBackup && host_.hooks.knows_read_index(core.leader()) &&
-         has_rested && (!asked_.empty() || host_.committed.last.seq >= index_);
+  return core.role() == Role::kBackup && host_.hooks.reaches(core.leader()) && has_rested &&
+         (!asked_.empty() || host_.committed.last.seq >= index_);
 }
 
 // Questions are numbered by the clock, so that an answer to an earlier process fits none.
@@ -168,8 +168,7 @@ void Reads::tell_uses() {
   HF_ASSERT(used.keys.size() <= KeysUsed::kMaxKeys);
   used_bytes_ = 0;
   const ReplicaCore& core = host_.replica.core();
-  if (!used.keys.empty() && core.role() == Role::kBackup &&
-      host_.hooks.knows_read_index(core.leader())) {
+  if (!used.keys.empty() && core.role() == Role::kBackup) {
     host_.replica.send(std::move(used), core.leader());
   }
 }

@@ -162,14 +162,13 @@ Status SnapshotReceiver::read_rows(const SnapshotChunk& chunk) {
   if (chunk.number != chunks_ || chunk.records == nullptr) {
     return Status::corrupt("a part of it is missing");
   }
+  require_format(host_.engine, StoreFormat::kOf03);
   rows_ = chunk.records.together();
   return visit_rows(*rows_, [&](DbId db, std::string_view key, std::string_view image) {
-    if (host_.engine.info().parts && (is_head(image) || is_part(image))) {
-      host_.engine.use_parts();
-    } else if (const Result<RecordImage> decoded = decode_record(key, image); !decoded.ok()) {
-      return decoded.status();
+    if (!host_.engine.info().parts || !(is_head(image) || is_part(image))) {
+      const Result<RecordImage> decoded = decode_record(key, image);
+      if (!decoded.ok()) return decoded.status();
     }
-    require_format(host_.engine, format_for_record(image));
     writes_.push_back({{db, slot_of(key), key}, false, image});
     return Status();
   });
@@ -235,7 +234,7 @@ void SnapshotReceiver::finish(const SnapshotEnd& end) {
 }
 
 void SnapshotReceiver::change_over() {
-  require_format(host_.engine, format_for_state(begin_.state));
+  require_format(host_.engine, StoreFormat::kOf03);
   host_.engine.finish_checkpoint(host_.shard, {begin_.base.last.seq, begin_.state},
                                  when_done(&SnapshotReceiver::changed_over));
 }

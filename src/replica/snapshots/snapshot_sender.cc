@@ -198,8 +198,8 @@ void SnapshotSender::add_row(DbId db, const Object& object) {
       !host_.keyspace.parts().has_room(pages->bytes())) {
     hopeless_ = true;
     return give_up(
-        "a value is larger than memory.limit, and the member keeps values whole: upgrade it, and "
-        "set engine.upgrade_format");
+        "a value is larger than memory.limit, and the member keeps values whole: give it "
+        "engine.type disk");
   }
   image_.clear();
   if (object.is_collection()) image_.reserve(object.memory());

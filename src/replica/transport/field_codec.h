@@ -69,7 +69,7 @@ class Fields {
     count(items, std::min(most, in_.left()));
     return items;
   }
-  // Whether a last part follows that older versions lack. `present`: when writing.
+  // Whether an optional last part follows. `present`: when writing.
   bool goes_on(bool present) const { return reads() ? !done() : present; }
 
   bool require(bool holds) {

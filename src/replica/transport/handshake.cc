@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kHelloBytes = 64;
 constexpr size_t kNonceAt = 32;  // in Hello
 constexpr size_t kProofBytes = 32;
-constexpr size_t kWelcomeBytes = 52 + kProofBytes;
+constexpr size_t kWelcomeBytes = 52 + sizeof(Identity) + kProofBytes;
 constexpr uint8_t kHasSecret = 1;
 
 // What goes before what was said, so that no proof or key can stand for another.
@@ -25,9 +25,7 @@ constexpr std::string_view kDialledKeyLabel = "holdfast key of who was dialled";
 constexpr std::string_view kDiallerKeyLabel = "holdfast key of who dialled";
 constexpr std::string_view kMarkLabel = "holdfast mark";
 
-size_t welcome_bytes(uint32_t features) {
-  return kWelcomeBytes + ((features & kFeature03) != 0 ? sizeof(Identity) : 0);
-}
+bool is_too_old(uint32_t features) { return (features & kFeaturesOf03) != kFeaturesOf03; }
 
 struct Hello {
   uint8_t min_version = 0, max_version = 0, role = 0, flags = 0;
@@ -49,8 +47,7 @@ Hello parse_hello(std::string_view payload) {
   hello.wanted.node = in.fixed<NodeId>();
   hello.wanted.store = in.fixed<StoreId>();
   HF_ASSERT(in.ok() && in.left() >= std::tuple_size_v<Handshake::Nonce>);
-  if ((hello.features & kFeatureIdentity) != 0 &&
-      payload.size() >= kHelloBytes + sizeof(uint64_t)) {
+  if (payload.size() >= kHelloBytes + sizeof(uint64_t)) {
     hello.cluster_identity = load_fixed<uint64_t>(payload.data() + kHelloBytes);
   }
   return hello;
@@ -59,7 +56,7 @@ Hello parse_hello(std::string_view payload) {
 std::string_view view_of(const Handshake::Nonce& nonce) { return {nonce.data(), nonce.size()}; }
 
 // The side that is dialled proves its secret first, so it must know which one the dialler has. The
-// end of the dialler's nonce tells it, in a way that earlier releases take for random bytes.
+// end of the dialler's nonce tells it.
 std::string marked(std::string_view nonce, const std::string& secret) {
   constexpr size_t kMarkBytes = 8;
   if (secret.empty()) return std::string(nonce);
@@ -98,6 +95,9 @@ std::string_view refusal_text(Refusal why) {
       return "another node has this cluster.node";
     case Refusal::kStranger:
       return "the two nodes belong to different clusters";
+    case Refusal::kOlderRelease:
+      return "a release before 0.3.0, or an unfinished 0.3.0, cannot run beside this one. Stop all "
+             "nodes, upgrade all of them, and start them again";
   }
   return "unknown reason";
 }
@@ -226,10 +226,10 @@ void Handshake::take_hello(const FrameHeader& header, std::string_view payload) 
   put_fixed(welcome, identity_.self.node);
   put_fixed(welcome, identity_.self.store);
   welcome += view_of(nonce_);
-  if ((session_.features & kFeature03) != 0) put_fixed(welcome, identity_.cluster_identity);
+  put_fixed(welcome, identity_.cluster_identity);
   said_ += welcome;
   welcome += proof(kWelcomeLabel);
-  HF_ASSERT(welcome.size() == welcome_bytes(session_.features));
+  HF_ASSERT(welcome.size() == kWelcomeBytes);
   send(FrameType::kWelcome, welcome);
 }
 
@@ -243,15 +243,12 @@ std::optional<Handshake::Refused> Handshake::judge_hello(std::string_view payloa
   }
   if (hello.role != static_cast<uint8_t>(identity_.role)) return Refused{Refusal::kOtherRole};
   peer_cluster_identity_ = hello.cluster_identity;
-  if ((session_.features & kFeature03) == 0 &&
-      are_strangers(hello.cluster_identity, identity_.cluster_identity)) {
-    return Refused{Refusal::kStranger};
-  }
   if (hello.from.node == identity_.self.node) return Refused{Refusal::kSelf};
   if (hello.wanted.node != identity_.self.node) return Refused{Refusal::kOtherNode};
   if (hello.wanted.store != 0 && hello.wanted.store != identity_.self.store) {
     return Refused{Refusal::kOtherStore};
   }
+  if (is_too_old(hello.features)) return Refused{Refusal::kOlderRelease};
   const bool has_secret = (hello.flags & kHasSecret) != 0;
   if (!has_secret && !do_without_secret()) return Refused{Refusal::kSecretMissing};
   // One that has a secret refuses us by itself when it learns that we have none.
@@ -268,7 +265,6 @@ void Handshake::take_proof(std::string_view payload) {
 
 void Handshake::take_welcome(const FrameHeader& header, std::string_view payload) {
   if (header.cluster != identity_.cluster) return refuse(Refusal::kOtherCluster);
-  if (payload.size() < kWelcomeBytes) return refuse(Refusal::kMalformed);
   if (const auto why = judge_welcome(payload)) return refuse(*why);
   session_.authenticated = !identity_.secret.empty();
   said_ += payload.substr(0, payload.size() - kProofBytes);
@@ -293,9 +289,10 @@ std::optional<Refusal> Handshake::judge_welcome(std::string_view payload) {
   session_.features = in.fixed<uint32_t>();
   session_.peer.node = in.fixed<NodeId>();
   session_.peer.store = in.fixed<StoreId>();
-  if (payload.size() != welcome_bytes(session_.features)) return Refusal::kMalformed;
+  if (in.ok() && is_too_old(session_.features)) return Refusal::kOlderRelease;
+  if (payload.size() != kWelcomeBytes) return Refusal::kMalformed;
   in.bytes(nonce_.size());
-  if ((session_.features & kFeature03) != 0) peer_cluster_identity_ = in.fixed<Identity>();
+  peer_cluster_identity_ = in.fixed<Identity>();
   if (unused != 0 || (flags & ~kHasSecret) != 0) return Refusal::kMalformed;
   if (session_.version < kMinWireVersion || session_.version > kMaxWireVersion) {
     return Refusal::kNoCommonVersion;

@@ -50,6 +50,7 @@ enum class Refusal : uint8_t {
   kWrongSecret = 11,     //
   kNumberInUse = 12,     // another node has our id, and is there
   kStranger = 13,        // its cluster has our cluster.id, but another identity
+  kOlderRelease = 14,    // it cannot run beside this release
 };
 // "other cluster": for log lines.
 std::string_view refusal_text(Refusal why);
@@ -59,7 +60,7 @@ struct LinkIdentity {
   uint64_t cluster = 0;
   Member self;
   LinkRole role = LinkRole::kReplica;
-  uint32_t features = 0;             // offered
+  uint32_t features = kFeaturesOf03 | kFeature04;  // offered
   std::string secret;                // empty: none. As good as it is random: 32 random bytes
   uint64_t cluster_identity = 0;     // ClusterMap::identity; 0: not known
   std::string previous_secret = {};  // for nodes that do not have `secret`; empty: none

@@ -275,8 +275,7 @@ void PeerConn::pump() {
 }
 
 void PeerConn::say_busy(const Payload& busy) {
-  const bool knows = (session_.features & kFeatureBusy) != 0;
-  if (!knows || write_failed_) return;
+  if (write_failed_) return;
   // The reactor reads the queue's size without the lock, so only pump() takes frames off it.
   while (busy_written_ < writing_bytes_) {
     const IoResult put = write_frames(written_ + busy_written_);

@@ -83,6 +83,9 @@ void PeerLink::greeted(Greeter& greeter) {
   // That the number is in use may be over in a moment, with the connection that was lost.
   const bool for_good = greeter.refused() && greeter.handshake().refusal() != Refusal::kNumberInUse;
   refused_as_stranger_ = for_good && greeter.handshake().refusal() == Refusal::kStranger;
+  if (for_good && greeter.handshake().refusal() == Refusal::kOlderRelease) {
+    context_.met_older(wanted_.node);
+  }
   retry(greeter.why(), for_good);
 }
 
@@ -135,7 +138,7 @@ void PeerLink::adopt(Greeter& greeter) {
   tried_ = 0;
   for (Place& place : places_) place.failure.clear();
   ++stats_.connects;
-  refused_as_stranger_ = store_told_ = false;
+  refused_as_stranger_ = store_told_ = store_heard_ = false;
   was_tried_ = true;
   stranger_ = 0;
   cluster_identity_ = greeter.handshake().peer_cluster_identity();
@@ -175,13 +178,21 @@ void PeerLink::own_store_changed() {
   tell_store();
 }
 
+// Such a 0.3.0 would go on with old stores, and change their members. Once this node's deployment
+// has been migrated, that peer follows it like an absent member.
+bool PeerLink::is_unfinished(const StoreIs& store) const {
+  if (readable_format() > StoreFormat::kOf03 || !context_.store) return false;
+  const bool is_migrated =
+      context_.store->format >= StoreFormat::kOf03 && context_.identity.cluster_identity != 0;
+  return !is_migrated && store.has_data && store.format < StoreFormat::kOf03;
+}
+
 // No other message leaves before this one, because the peer judges them by it.
 bool PeerLink::tell_store() {
-  if (store_told_ || !context_.store || !has(kFeature02) || peer().store == 0) return true;
+  if (store_told_ || !context_.store || peer().store == 0) return true;
   StoreIs store = *context_.store;
   store.identity = context_.identity.cluster_identity;
   store.format = std::min(store.format, readable_format());
-  if (!has(kFeature03)) store = {store.format, store.parts};
   store_told_ = conn_->send(encode_message({0, 0, context_.identity.self, peer(), store}));
   return store_told_;
 }
@@ -200,6 +211,12 @@ void PeerLink::on_message(Message message) {
   if (const auto* store = std::get_if<StoreIs>(&message.body)) {
     if (meets_stranger(store->identity))
       return on_lost(std::string(refusal_text(Refusal::kStranger)));
+    // A store that was empty when it connected has its data from this deployment.
+    if (!std::exchange(store_heard_, true) && is_unfinished(*store)) {
+      context_.met_older(wanted_.node);
+      retry_ms_ = context_.options.max_retry_ms;
+      return on_lost(std::string(refusal_text(Refusal::kOlderRelease)));
+    }
     store_ = *store;
     if (store->identity != 0) cluster_identity_ = store->identity;
   }

@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <optional>
@@ -51,6 +52,10 @@ struct PeerContext {
   std::function<Handshake::Nonce()> nonce;
   PeerConnShared conns;
   std::optional<StoreIs> store = {};  // for peers that have one too
+  std::pair<NodeId, int64_t> older =
+      {};  // the last node that was refused for its release, and when
+
+  void met_older(NodeId node) { older = {node, reactor.clock().mono_ns()}; }
 };
 
 // Which of two nodes opens the connection between them. Both must mean the same.
@@ -99,15 +104,9 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   // REQUIRES: up(). Where the connection's other end is.
   const Address& remote() const { return conn_->remote(); }
   Dial dial() const { return dial_; }
-  // False while down.
-  bool has(uint32_t feature) const {
-    return conn_ != nullptr && (conn_->session().features & feature) != 0;
-  }
-  // The newest format that the peer's release can read.
+  // The newest format that the peer's release can read. REQUIRES: up().
   StoreFormat readable_format() const {
-    if (has(kFeature04)) return StoreFormat::kOf04;
-    if (has(kFeature03)) return StoreFormat::kOf03;
-    return has(kFeature02) ? StoreFormat::kOf02 : StoreFormat::kAnyRelease;
+    return (conn_->session().features & kFeature04) != 0 ? StoreFormat::kOf04 : StoreFormat::kOf03;
   }
   // What the peer has last said of its store over this connection.
   const StoreIs& store() const { return store_; }
@@ -151,6 +150,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   void connect_after(int64_t delay_ms, int64_t spare_due_ns);
   void drop_conn(const std::string& why);
   bool meets_stranger(Identity identity);
+  bool is_unfinished(const StoreIs& store) const;
   bool tell_store();
 
   PeerContext& context_;
@@ -162,7 +162,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool stopped_ = false;
   bool refused_as_stranger_ = false;
   bool was_tried_ = false;
-  bool store_told_ = false;  // over this connection
+  bool store_told_ = false, store_heard_ = false;  // over this connection
   Identity cluster_identity_ = 0, stranger_ = 0;
   int64_t stranger_ns_ = 0;  // when it was last met
   StoreIs store_;

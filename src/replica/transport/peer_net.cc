@@ -34,14 +34,7 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                options,
                std::move(hooks),
                nonce ? std::move(nonce) : kernel_nonce,
-               PeerConnShared(kReadBufferBytes)} {
-  context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
-                                kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
-  context_.identity.features |=
-      kFeatureIdentity | kFeatureWatch | kFeatureShared | kFeatureDocuments;
-  context_.identity.features |= kFeatureBalance | kFeatureUsage | kFeatureTransactions |
-                                kFeatureEvict | kFeature02 | kFeature03 | kFeature04;
-}
+               PeerConnShared(kReadBufferBytes)} {}
 
 PeerNet::~PeerNet() {
   lifetime_.end();
@@ -109,6 +102,14 @@ std::vector<NodeId> PeerNet::nodes() const {
   return known;
 }
 
+std::vector<Problem> PeerNet::problems() const {
+  const auto [node, met_ns] = context_.older;
+  const int64_t lately_ns = 3 * context_.options.max_retry_ms * kNsPerMs;
+  if (node == 0 || context_.reactor.clock().mono_ns() - met_ns >= lately_ns) return {};
+  return {{"older-release", "node " + std::to_string(node) + " is refused: " +
+                                std::string(refusal_text(Refusal::kOlderRelease))}};
+}
+
 // --- being dialled ---
 
 Status PeerNet::listen(const Address& address) {
@@ -157,6 +158,9 @@ void PeerNet::greeted(Greeter& greeter) {
 
 void PeerNet::say_refused(const Greeter& greeter) {
   const Member peer = greeter.handshake().peer();
+  if (greeter.refused() && greeter.handshake().refusal() == Refusal::kOlderRelease) {
+    context_.met_older(peer.node);
+  }
   const std::string what = greeter.address().host + ' ' + std::to_string(peer.node) + greeter.why();
   if (!refusals_.may_say(what, context_.reactor.clock().mono_ns())) return;
   log_warning("incoming peer refused", {{"node", peer.node},

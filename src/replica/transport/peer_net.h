@@ -23,6 +23,7 @@
 
 #include "base/lifetime.h"
 #include "base/net/net.h"
+#include "base/problem.h"
 #include "base/random.h"
 #include "base/reactor/reactor.h"
 #include "base/seldom.h"
@@ -76,7 +77,7 @@ class PeerNet {
   // the next turn.
   void flush();
 
-  // To all who know what it means: this node's thread is at a long task. Any thread; at once.
+  // Tells all peers that this node's thread is at a long task. Any thread; at once.
   void say_busy();
   // Sets the epoch that Busy carries: in an elected group, ReplicaCore::may_lead_from().
   void set_busy_epoch(Epoch epoch) { busy_epoch_.store(epoch, std::memory_order_relaxed); }
@@ -85,6 +86,8 @@ class PeerNet {
   const PeerLink* link(NodeId node) const;
   // Nodes known, in order.
   std::vector<NodeId> nodes() const;
+  // Tells of a node that was lately refused for its release.
+  std::vector<Problem> problems() const;
 
  private:
   // Connections whose handshake is under way. One more closes the oldest.

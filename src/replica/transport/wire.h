@@ -30,35 +30,11 @@
 
 namespace holdfast {
 
-// Features, offered and chosen in the handshake. Bit 1 is reserved.
-inline constexpr uint32_t kFeaturePublished = 2;  // the receiver knows Published
-inline constexpr uint32_t kFeatureBusy = 4;       // the receiver knows Busy
-inline constexpr uint32_t kFeatureMoves = 8;      // the receiver knows moves, and maps with them
-inline constexpr uint32_t kFeatureFeeds = 32;     // the receiver knows logs and states with feeds
-inline constexpr uint32_t kFeatureFigures = 16;   // the receiver knows Figures
-inline constexpr uint32_t kFeatureDevices = 64;   // the receiver knows maps with devices
-inline constexpr uint32_t kFeatureMoreFigures = 128;  // the receiver knows Figures::more
-inline constexpr uint32_t kFeatureIdentity = 256;     // the receiver knows MapIs::identity
-// The receiver knows TimeIs, and reports of unheard nodes and damaged copies.
-inline constexpr uint32_t kFeatureWatch = 512;
-// The receiver knows SharedIs, logs and states with what is shared, and a cluster's databases.
-inline constexpr uint32_t kFeatureShared = 1024;
-inline constexpr uint32_t kFeatureBalance = 2048;  // the receiver knows RankIs and Weights
-inline constexpr uint32_t kFeatureUsage = 4096;    // the receiver knows MoreFigures::usage
-// The receiver's store takes values in parts, and it knows RecordIs::kInParts.
-inline constexpr uint32_t kFeatureParts = 8192;
-// The receiver knows logs, records and states with documents, Bloom filters and indexes.
-inline constexpr uint32_t kFeatureDocuments = 16384;
-// The receiver knows TransactionStep, and maps, logs and states with cross-shard transactions.
-inline constexpr uint32_t kFeatureTransactions = 32768;
-inline constexpr uint32_t kFeatureEvict = 65536;  // the receiver knows Evict
-// The receiver is 0.2.0 or later: it knows StoreIs, and all that StoreFormat::kOf02 allows.
-inline constexpr uint32_t kFeature02 = 131072;
-// The receiver is 0.3.0 or later: it knows the identity in Welcome, all of StoreIs, CommitIs, the
-// messages of reads at replicas, and all that StoreFormat::kOf03 allows.
-inline constexpr uint32_t kFeature03 = 262144;
+// Features, offered and chosen in the handshake. A peer must have all those of 0.3.0, which sends a
+// kind of message only if it was offered the bit for it. Bits 0 and 13 are not in use.
+inline constexpr uint32_t kFeaturesOf03 = 0x7dffe;
 // The receiver is 0.4.0 or later: it knows all that StoreFormat::kOf04 allows.
-inline constexpr uint32_t kFeature04 = 524288;
+inline constexpr uint32_t kFeature04 = 0x80000;
 
 // What a handshake has settled.
 struct LinkSession {

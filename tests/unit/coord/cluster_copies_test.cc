@@ -14,14 +14,7 @@ namespace {
 
 struct Cluster {
   explicit Cluster(uint32_t shards, uint32_t nodes, ClusterCore::Options options = {})
-      : world(placed(shards, nodes, options)) {
-    know_moves();
-  }
-  void know_moves() {
-    std::set<NodeId> know;
-    for (const auto& [id, node] : world.nodes) know.insert(id);
-    world.core.know_moves({}, know);
-  }
+      : world(placed(shards, nodes, options)) {}
   Status order(const ShardOrder& order) {
     ClusterCore::Actions actions;
     const Result<uint64_t> answer = world.core.carry_out(order, world.now, &actions);
@@ -31,7 +24,6 @@ struct Cluster {
   }
   void add(NodeId id) {
     world.add(id);
-    know_moves();
     world.run(100);
   }
   // Never fewer copies while it runs.

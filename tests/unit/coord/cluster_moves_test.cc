@@ -19,14 +19,16 @@ namespace {
 class Cluster {
  public:
   explicit Cluster(uint32_t shards = 3, uint32_t nodes = 3) : world(placed(shards, nodes)) {
-    know_moves({});
+    connect({});
   }
 
-  void know_moves(const std::set<NodeId>& but) {
-    std::set<NodeId> know{2, 3};
-    for (const auto& [id, node] : world.nodes) know.insert(id);
-    for (const NodeId id : but) know.erase(id);
-    world.core.know_moves({2, 3}, know);
+  // All are connected but these.
+  void connect(const std::set<NodeId>& but) {
+    ClusterCore::Peers peers{.voters = {2, 3},
+                             .readable = {{2, kNewestFormat}, {3, kNewestFormat}}};
+    for (const auto& [id, node] : world.nodes) peers.readable[id] = kNewestFormat;
+    for (const NodeId id : but) peers.readable.erase(id);
+    world.core.know_peers(std::move(peers));
   }
 
   Result<uint64_t> order(const ShardOrder& order) {
@@ -140,32 +142,28 @@ class Cluster {
 
 }  // namespace
 
-TEST_CASE("cluster moves: the first needs nodes that all know moves, and names those that do not") {
+TEST_CASE("cluster moves: only the end of an upgrade needs all nodes, and names the missing") {
   Cluster cluster;
-  cluster.know_moves({3, 12});
-  const uint64_t revision = cluster.world.committed.revision;
-  const std::string refused = cluster.refusal(MoveSlots{2, {{0, 9}}});
-  CHECK(refused.find("start, upgrade or forget coordinator 3, node 12") != std::string::npos);
-  CHECK(cluster.order(BalanceSlots{false}).ok());
-  CHECK(cluster.world.committed.revision == revision);
-  CHECK(!cluster.world.committed.elastic);
-  cluster.know_moves({});
-  CHECK(cluster.ask(MoveSlots{2, {{0, 9}}}) == 1);
-  CHECK(cluster.world.committed.elastic);
-  cluster.know_moves({12});  // it came back with an older version
-  cluster.world.run(100);
-  CHECK(cluster.world.core.waits_for().find("node 12 runs a version") != std::string::npos);
-}
-
-TEST_CASE("cluster moves: after a finished upgrade, a coordinator is added while others are down") {
-  Cluster cluster;
-  const AddCoordinator order{{4, "10.0.0.4", 7501, 7401}};
-  cluster.know_moves({3, 12});
-  CHECK(cluster.refusal(order).find("coordinator 3, node 12") != std::string::npos);
-  cluster.world.committed.format = StoreFormat::kOf02;
+  cluster.world.committed.format = StoreFormat::kOf03;
   cluster.change_leader();
+  cluster.connect({3, 12});
+  CHECK(cluster.refusal(FinishUpgrade{}).ends_with("upgrade or forget coordinator 3, node 12"));
+  const AddCoordinator order{{4, "10.0.0.4", 7501, 7401}};
   CHECK(cluster.order(order).ok());
   CHECK(cluster.world.committed.coordinators.back() == order.coordinator);
+  cluster.connect({});
+  CHECK(cluster.order(FinishUpgrade{}).ok());
+  CHECK(cluster.world.committed.format == kNewestFormat);
+}
+
+TEST_CASE("cluster moves: the first decision over an old map migrates it, and finishes nothing") {
+  Cluster cluster;
+  const uint64_t revision = cluster.world.committed.revision;
+  cluster.world.committed.format = StoreFormat::kAnyRelease;
+  cluster.change_leader();
+  cluster.world.commit();
+  CHECK(cluster.world.committed.revision == revision + 1);
+  CHECK(cluster.world.committed.format == StoreFormat::kOf03);
 }
 
 TEST_CASE("cluster moves: a forgotten node with old copies joins again, unless it is retired") {
@@ -289,7 +287,7 @@ TEST_CASE("cluster moves: a shard that is lost while slots go to it, come from i
     while (cluster.logs[1].last_move < move) cluster.write();
   }
   cluster.copies = false;
-  cluster.know_moves({order.nodes.begin(), order.nodes.end()});  // older versions, which report
+  cluster.connect({order.nodes.begin(), order.nodes.end()});  // They still report.
   CHECK(cluster.refusal(order).find("is connected: it is not lost") != std::string::npos);
   for (const NodeId node : order.nodes) cluster.world.nodes[node].up = false;
   cluster.world.run(1500);

@@ -39,6 +39,8 @@ std::string hex(std::span<const char> bytes) {
 
 Superblock example() {
   Superblock superblock;
+  superblock.format = 2;  // These bytes are those of the first release.
+  superblock.allows_parts = false;
   superblock.uuid = kUuid;
   superblock.sequence = 7;
   superblock.wal_blocks = 64;

@@ -260,7 +260,7 @@ TEST_CASE("disk engine: without room in the data file a large value goes to the 
 }
 
 TEST_CASE(
-    "disk engine: a store of format 1 has no large values elsewhere until it is of format 2") {
+    "disk engine: a store of format 1 has no large values elsewhere until it is migrated") {
   SimDisk disk(7);
   {
     Store store(disk);

@@ -56,15 +56,14 @@ TEST_CASE("rocks engine: what was completed is in a copy of the live directory")
   }
 }
 
-TEST_CASE("rocks engine: distrust survives a restart, once no older release opens the store") {
-  for (const StoreFormat format : {StoreFormat::kOf02, StoreFormat::kOf03}) {
+TEST_CASE("rocks engine: distrust and the format survive a restart") {
+  for (const StoreFormat format : {StoreFormat::kOf03, kNewestFormat}) {
     RocksFixture f;
     REQUIRE(f.engine().set_format(format).ok());
     for (const bool distrusted : {true, false}) {
       REQUIRE(f.save({3, 5, distrusted}).ok());
       f.close();
-      CHECK(try_open(f.directory()).value().at(0).hard_state ==
-            HardState{3, 5, distrusted && format == StoreFormat::kOf03});
+      CHECK(try_open(f.directory()).value().at(0).hard_state == HardState{3, 5, distrusted});
       f.reopen();
       CHECK(f.engine().info().format == format);
     }

@@ -56,7 +56,7 @@ TEST_CASE("rocks format: stored values, byte for byte") {
         "22d0974202000000000000007374");
   const std::string format = raw.get(raw.state(), std::string(kFormatKey));
   CHECK(format.size() == 24);
-  CHECK(hex(format.substr(4, 4)) == "01000000");
+  CHECK(hex(format.substr(4, 4)) == "03000000");
   CHECK(raw.all(raw.state()).size() == 3);
   CHECK(raw.all(raw.log()).size() == 1);
   CHECK(raw.all(raw.records()).size() == 1);

@@ -207,20 +207,18 @@ TEST_CASE("cluster agent: the identity is kept, and the map of another cluster i
   a.tell(a.first, kCoordinatorMember, map_of(5, self), 0);
   a.tell(a.first, kCoordinatorMember, map_of(6, {12, 1}), 88);  // no store is common
   CHECK(a.agent->problems().size() == 1);
-  a.tell(a.first, kCoordinatorMember, map_of(5, self), 77);
+  a.tell(a.first, kCoordinatorMember, map_of(7, self), 77);
   CHECK(a.agent->problems().empty());
   a.agent.reset();
   a.start();
   CHECK(a.agent->map().identity == 77);
   a.world.reactor.run_for(100);  // The coordinators have yet to notice the new connection.
   a.tell(a.first, kCoordinatorMember, map_of(9, self), 88);
-  CHECK(a.agent->map().revision == 5);
+  CHECK(a.agent->map().revision == 7);
   CHECK(a.agent->problems().size() == 1);
-  a.tell(a.first, kCoordinatorMember, map_of(6, self), 0);  // an older version leads again
-  CHECK(a.agent->map().revision == 6);
 }
 
-TEST_CASE("cluster agent: older coordinators of another cluster cannot make it their member") {
+TEST_CASE("cluster agent: without an identity, it is still no member of another cluster") {
   Agent a;
   const Member self{kSelf, Agent::kStore};
   a.tell(a.first, kCoordinatorMember, map_of(5, self));

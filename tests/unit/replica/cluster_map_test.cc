@@ -13,6 +13,25 @@ std::string hex(std::string_view bytes) {
   return to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
 }
 
+// What example() has behind the version, and what elastic_example() adds.
+const std::string kPlain =
+    "ac02"
+    "020b510000000000000005683a31313104683a3131000c520000000000000005683a31313204683a313201"
+    "0101"
+    "0200ff3fa846a846"
+    "03020b5100000000000000020b51000000000000000c520000000000000002"
+    "04"
+    "000000000000000000000000"
+    "00";
+const std::string kElastic =
+    "01110405"
+    "016100"
+    "01030c5200000000000000"
+    "0110020200a301a846a846"
+    "0111100102"
+    "64a30102"
+    "01040168d03aec39";
+
 ClusterMap example() {
   ClusterMap map;
   map.revision = 300;
@@ -84,61 +103,32 @@ TEST_CASE("cluster map: random bytes do no harm") {
 }
 
 TEST_CASE("cluster map: its bytes") {
-  CHECK(hex(encode_cluster_map(example())) ==
-        "01ac02"
-        "020b510000000000000005683a31313104683a3131000c520000000000000005683a31313204683a313201"
-        "0101"
-        "0200ff3fa846a846"
-        "03020b5100000000000000020b51000000000000000c520000000000000002"
-        "04"
-        "000000000000000000000000"
-        "00");
-  CHECK(encode_cluster_map(elastic_example())
-            .substr(1)
-            .starts_with(encode_cluster_map(example()).substr(1)));
-  CHECK(hex(encode_cluster_map(elastic_example()).substr(encode_cluster_map(example()).size())) ==
-        "01110405"
-        "016100"
-        "01030c5200000000000000"
-        "0110020200a301a846a846"
-        "0111100102"
-        "64a30102"
-        "01040168d03aec39");
-  const std::string with_devices = encode_cluster_map(example_with_devices());
-  CHECK(with_devices[0] == 3);
-  CHECK(hex(with_devices.substr(with_devices.size() - 14)) ==
-        "0202010270"
-        "67ac02"
-        "0302017680"
-        "20");
-  CHECK(encode_cluster_map(example_with_devices(), MapReader::kKnowsNoDevices) ==
-        encode_cluster_map(elastic_example()));
-  constexpr MapReader kOldest = MapReader::kKnowsNoMoves;
-  CHECK(encode_cluster_map(example_with_devices(), kOldest) == encode_cluster_map(example()));
-  ClusterMap leaving = elastic_example(), draining = example();
-  leaving.nodes[1].state = NodeState::kLeaving;  // which older versions do not know
-  draining.nodes[1].state = NodeState::kDraining;
-  CHECK(encode_cluster_map(leaving, kOldest) == encode_cluster_map(draining));
+  CHECK(hex(encode_cluster_map(example())) == "06" + kPlain + "00" + "0000" + "00");
+  CHECK(hex(encode_cluster_map(elastic_example())) == "06" + kPlain + "01" + kElastic + "00");
+  ClusterMap finished = example_with_devices();
+  finished.format = StoreFormat::kOf04;
+  const std::string with_devices = encode_cluster_map(finished);
+  CHECK(with_devices[0] == 7);
+  CHECK(hex(with_devices).ends_with("020201027067ac02030201768020"));
+  CHECK(decode_cluster_map(with_devices).value() == finished);
 }
 
-TEST_CASE("cluster map: only nodes that know transactions are told of them") {
-  for (const ClusterMap& before : {example(), elastic_example(), example_with_devices()}) {
-    ClusterMap map = before;
-    map.transactions = true;
-    const std::string bytes = encode_cluster_map(map);
-    CHECK(bytes[0] == 4);
-    CHECK(decode_cluster_map(bytes).value() == map);
-    CHECK(encode_cluster_map(map, MapReader::kKnowsNoTransactions) == encode_cluster_map(before));
-    map.format = StoreFormat::kOf02;
-    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
-    CHECK(encode_cluster_map(map, MapReader::kKnowsNoFormat) == bytes);
-    const std::string of_02 = encode_cluster_map(map);
-    map.format = StoreFormat::kOf03;
-    CHECK(encode_cluster_map(map)[0] == 6);
-    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
-    CHECK(encode_cluster_map(map, MapReader::kKnowsNoLabels) == of_02);
-    map.nodes[0].zone = "east";
-    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
+TEST_CASE("cluster map: what older releases have stored is read, and is known to be old") {
+  const std::pair<std::string, ClusterMap> stored[] = {
+      {"01" + kPlain, example()},
+      {"02" + kPlain + kElastic, elastic_example()},
+      {"03" + kPlain + kElastic + "00", elastic_example()},
+      {"04" + kPlain + "00" + "00", example()},
+      {"05" + kPlain + "01" + kElastic + "00", elastic_example()}};
+  for (const auto& [digits, expected] : stored) {
+    std::string bytes;
+    for (size_t at = 0; at < digits.size(); at += 2) {
+      bytes += static_cast<char>(std::stoi(digits.substr(at, 2), nullptr, 16));
+    }
+    const Result<ClusterMap> map = decode_cluster_map(bytes);
+    REQUIRE(map.ok());
+    CHECK(map.value().is_old());
+    CHECK(decode_cluster_map(encode_cluster_map(map.value())).value() == expected);
   }
 }
 

@@ -15,7 +15,8 @@ namespace {
 
 constexpr uint64_t kCluster = 0xc1;
 
-LinkIdentity node(NodeId id, const std::string& secret = "s3cret", uint32_t features = 0) {
+LinkIdentity node(NodeId id, const std::string& secret = "s3cret",
+                  uint32_t features = kFeaturesOf03) {
   return {kCluster, {id, 0x50 + id}, LinkRole::kReplica, features, secret};
 }
 
@@ -78,7 +79,8 @@ bool both_refused(Meeting& meeting, Refusal why, bool by_dialled) {
 
 TEST_CASE("handshake: two nodes with one secret, in any pieces") {
   for (const size_t step : {size_t{1}, size_t{7}, size_t{40}, SIZE_MAX}) {
-    Meeting meeting(node(1, "s3cret", 0xff01), node(2, "s3cret", 0x0f01));
+    Meeting meeting(node(1, "s3cret", 0xf00001 | kFeaturesOf03),
+                    node(2, "s3cret", 0x100001 | kFeaturesOf03));
     meeting.run(step);
     REQUIRE(meeting.both_done());
     const LinkSession& a = meeting.dialler.session();
@@ -88,14 +90,14 @@ TEST_CASE("handshake: two nodes with one secret, in any pieces") {
     CHECK(a.self == b.peer);
     CHECK(a.cluster == kCluster);
     CHECK(a.version == kMaxWireVersion);
-    CHECK(a.features == 0x0f01);
-    CHECK(b.features == 0x0f01);
+    CHECK(a.features == (0x100001 | kFeaturesOf03));
+    CHECK(b.features == (0x100001 | kFeaturesOf03));
     CHECK(a.authenticated);
     CHECK(b.authenticated);
     CHECK(a.send_key == b.receive_key);
     CHECK(a.receive_key == b.send_key);
     CHECK(a.send_key != a.receive_key);
-    CHECK(to_hex(a.send_key).substr(0, 16) == "aca48cc43c0b9148");
+    CHECK(to_hex(a.send_key).substr(0, 16) == "bffe3abc480167af");
   }
 }
 
@@ -190,8 +192,7 @@ std::string hello_with(size_t at, std::string_view bytes) {
 }  // namespace
 
 TEST_CASE("handshake: both sides learn the other's identity, under the proof of the secret") {
-  LinkIdentity a = node(1, "s3cret", kFeatureIdentity | kFeature03),
-               b = node(2, "s3cret", a.features);
+  LinkIdentity a = node(1), b = node(2);
   a.cluster_identity = 77;
   b.cluster_identity = 88;
   SUBCASE("strangers are left to their link") {
@@ -211,16 +212,14 @@ TEST_CASE("handshake: both sides learn the other's identity, under the proof of 
     meeting.dialler.feed(sealed(FrameType::kWelcome, welcome));
     CHECK(both_refused(meeting, Refusal::kWrongSecret, false));
   }
-  SUBCASE("an older dialler is told none, and is refused if it is a stranger") {
-    a.features = kFeatureIdentity;
-    Meeting strangers(a, b);
-    CHECK(both_refused(strangers, Refusal::kStranger, true));
-    a.cluster_identity = 88;
-    Meeting meeting(a, b);
-    meeting.run();
-    REQUIRE(meeting.both_done());
-    CHECK(meeting.dialler.peer_cluster_identity() == 0);
-  }
+}
+
+TEST_CASE("handshake: a release before 0.3.0 is refused, whichever side dials") {
+  constexpr uint32_t kFeaturesOf02 = 0x3fffe;
+  Meeting old_dials(node(1, "s3cret", kFeaturesOf02), node(2));
+  CHECK(both_refused(old_dials, Refusal::kOlderRelease, true));
+  Meeting old_is_dialled(node(1), node(2, "s3cret", kFeaturesOf02));
+  CHECK(both_refused(old_is_dialled, Refusal::kOlderRelease, false));
 }
 
 TEST_CASE("handshake: versions") {
@@ -325,24 +324,24 @@ TEST_CASE("handshake: bytes behind it are left alone") {
 }
 
 TEST_CASE("handshake: the bytes of Hello") {
-  Meeting meeting(node(1, "s3cret", 1), node(2), {2, 0x52});
+  Meeting meeting(node(1, "s3cret", kFeaturesOf03 | kFeature04), node(2), {2, 0x52});
   const std::string bytes = meeting.dialler.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()}) ==
-        "4801010040000000c1000000000000000000000000000000000000008c40cdb3"
-        "0101010101000000010000005100000000000000020000005200000000000000"
+        "4801010040000000c100000000000000000000000000000000000000aae2fa26"
+        "01010101fedf0f00010000005100000000000000020000005200000000000000"
         "616161616161616161616161616161616161616161616161c60e68584b73bd0e");
   meeting.dialled.feed(bytes);
   const std::string welcome = meeting.dialled.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(welcome.data()), welcome.size()}) ==
-        "4801020054000000c1000000000000000000000000000000000000000b50b8ba"
-        "0101010000000000020000005200000000000000626262626262626262626262"
-        "62626262626262626262626262626262626262620b97230de33211bf97c37101"
-        "8783e5d11f16b67cc6c9fb51b021345e8cc2c21b");
+        "480102005c000000c10000000000000000000000000000000000000004b40e85"
+        "01010100fedf0700020000005200000000000000626262626262626262626262"
+        "626262626262626262626262626262626262626200000000000000005772ec65"
+        "816bb9cd7b6c2c1cad64e138a633766558f3e2108cf2752bf992773e");
   meeting.dialler.feed(welcome);
   const std::string proof = meeting.dialler.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(proof.data()), proof.size()}) ==
-        "4801030020000000c10000000000000000000000000000000000000058f0a126"
-        "0c09b50fdb56e5ff7517e187b67ca33f95e3000ab38b8b0ec9b0ccf09370c237");
+        "4801030020000000c10000000000000000000000000000000000000014202ba1"
+        "d1f7977e72fc10f56312fe60d57e13371582fe054af3b039bd19b09f80611d4e");
 }
 
 }  // namespace holdfast::handshake_test

@@ -242,10 +242,6 @@ RestoredValue dumped(Store& store, RdbLargeDump& dump, const std::function<void(
 
 Model found_at_start(SimDisk& disk) { return contents(Store(disk).replica.keyspace); }
 
-uint32_t format_of(SimDisk& disk) {
-  return disk::inspect_disk_store(disk, "store").value().superblock.format;
-}
-
 // Turns a bit in the middle of one record of the key "large" that `is_it` picks.
 void damage(DiskGroup::Node& node, bool (*is_it)(std::string_view image)) {
   std::vector<std::pair<RecordRef, size_t>> found;
@@ -562,7 +558,7 @@ TEST_CASE("parts: an export gets a hash or set as it was, while that is cut or i
   }
 }
 
-TEST_CASE("parts: the pages of a table take the place of its change log, but only in format 5") {
+TEST_CASE("parts: the pages of a table take the place of its change log") {
   SimDisk disk(1);
   Model expected;
   {
@@ -570,15 +566,11 @@ TEST_CASE("parts: the pages of a table take the place of its change log, but onl
     store.fill(ObjectType::kHash, 0, 1000);
     store.checkpoint();
     store.parts().set_memory(1 << 30, 1 << 30);
-    CHECK(!store.replica.shard.checkpoint().reshapes(0, store.large()));
     store.cut_large();
     store.checkpoint();
     store.fill(ObjectType::kHash, 1000, 1001);
     CHECK(store.checkpoint_bytes() < 1000);
     store.checkpoint();
-    for (const auto& [ref, image] : store.records()) {
-      CHECK(format_for_record(image) == StoreFormat::kOf03);
-    }
     expected = contents(store.replica.keyspace);
     store.engine.close();
   }
@@ -835,25 +827,6 @@ TEST_CASE("parts: a start releases those without a head, and misses those that a
   DiskEngine engine(reactor, disk, random, "store", {});
   RandomReplica replica(reactor, engine);
   CHECK(open_and_recover(replica.shard).status().message() == "a part of key 'large' is missing");
-}
-
-TEST_CASE("parts: the format changes with the first of them, and only where they are allowed") {
-  SimDisk disk(1);
-  const auto live = [&disk](std::optional<bool> allows_parts, uint64_t from, uint64_t to) {
-    Store store(disk, DiskEngineOptions{.wal_bytes = 1 << 20, .allows_parts = allows_parts});
-    store.fill(ObjectType::kList, from, to);
-    store.checkpoint();
-    store.engine.close();
-    return store.parts().count();
-  };
-  CHECK(live({}, 0, 1) == 0);
-  CHECK(format_of(disk) == 2);
-  CHECK(live(false, 1, 100) == 0);  // as an earlier release leaves it
-  CHECK(live({}, 100, 101) == 0);
-  CHECK(format_of(disk) == 2);
-  CHECK(live(true, 101, 102) > 0);
-  CHECK(format_of(disk) == 3);
-  CHECK(live({}, 102, 103) > 0);
 }
 
 TEST_CASE("parts: a new member gets a value part by part while it changes" *

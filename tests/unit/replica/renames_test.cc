@@ -237,9 +237,9 @@ TEST_CASE("renames: a root names nothing of their slice while that waits for spa
 }
 
 TEST_CASE("renames: a damaged old key is not repaired by itself while its rename is to come") {
-  DiskGroup group(1, false);
+  DiskGroup group(1);
   DiskGroup::Node& node = group.backup();
-  push(*group.primary().replica, "old", 5);
+  group.put("old", std::string(1000, 'v'));
   group.check_same();
   group.checkpoint_all();
   group.stop(node);
@@ -285,6 +285,8 @@ TEST_CASE("renames: a damaged page, whose record has the old key, is repaired") 
   };
   REQUIRE(node.engine->visit_records(0, visit).ok());
   group.stop(node);
+  REQUIRE(page != 0);
+  REQUIRE(node.disk.open("store/data", {}).value()->sync().ok());
   node.disk.rot("store/data", disk::offset_of(page) + 45, 1);
   for (int life = 0; life < 2; ++life) {
     group.start(node);
@@ -374,8 +376,8 @@ TEST_CASE("renames: a move that resumes behind one begins anew") {
   };
   MoveSource move(
       group.reactor, replica.shard, {.id = 1, .slots = kAllSlots},
-      {.move = 1, .at = before, .next = kSlotCount}, true, MoveSource::kChunkBytes,
-      [] { return 0; }, [] { return true; }, take);
+      {.move = 1, .at = before, .next = kSlotCount}, MoveSource::kChunkBytes, [] { return 0; },
+      [] { return true; }, take);
   CHECK(replica.keyspace.renames().has_copies());
   for (int i = 0; i < 100; ++i) {
     move.acknowledged(chunks);

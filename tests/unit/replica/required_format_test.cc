@@ -30,33 +30,6 @@ void leave_entry(DiskGroup& group, DiskGroup::Node& node, uint8_t version) {
 
 }  // namespace
 
-TEST_CASE("required format: every member has it, whether by the log or by a snapshot") {
-  DiskGroup group(1, false);
-  group.put("k", "v");
-  group.check_same();
-  for (const auto& [id, node] : group.nodes) CHECK(format_after_crash(node->disk) == 2);
-  DiskGroup::Node& late = group.backup();
-  group.stop(late);
-  group.primary().replica->command(Effect::share("users"));
-  group.step(200);
-  for (const auto& [id, node] : group.nodes)
-    CHECK(format_after_crash(node->disk) == (node->up() ? 3 : 2));
-  group.outrun_absent();
-  group.start(late);
-  group.check_same();
-  for (const auto& [id, node] : group.nodes) CHECK(format_after_crash(node->disk) == 3);
-}
-
-TEST_CASE("required format: a store that has such an entry already gets it at the start") {
-  DiskGroup group(2, false);
-  group.check_same();
-  DiskGroup::Node& node = group.backup();
-  leave_entry(group, node, kEntryVersionShared);
-  CHECK(format_after_crash(node.disk) == 2);
-  group.start(node);
-  CHECK(format_after_crash(node.disk) == 3);
-}
-
 TEST_CASE("required format: a checkpoint that is under way does not take it back") {
   for (int steps = 0;; ++steps) {
     SimDisk disk(3);
@@ -83,7 +56,7 @@ TEST_CASE("required format: a checkpoint that is under way does not take it back
 
 TEST_CASE("required format: a member refuses what a newer program wrote, and keeps it") {
   constexpr char kNewer = 60;
-  DiskGroup group(4, false);
+  DiskGroup group(4);
   group.put("k", "v");
   group.check_same();
   DiskGroup::Node& node = group.backup();

@@ -90,7 +90,8 @@ void LogAppender::append(ShardId shard, LogGroup group, Done done) {
 // Large values are written as records. False: not this group's, it goes as a whole.
 bool LogAppender::append_large(ShardId shard, const LogGroup& group, LoggedGroup* logged,
                                Append* append) {
-  if (superblocks_.newest().format < kFormat || encoded_logged_size(group) > wal_->max_payload()) {
+  if (superblocks_.format() < StoreFormat::kAnyRelease ||
+      encoded_logged_size(group) > wal_->max_payload()) {
     return false;
   }
   auto payload = std::make_shared<std::string>();
