@@ -42,7 +42,7 @@ class DiskGroup {
     bool up() const { return replica != nullptr; }
   };
 
-  explicit DiskGroup(uint64_t seed) : random(seed) {
+  explicit DiskGroup(uint64_t seed, bool in_parts = true) : parts(in_parts), random(seed) {
     for (const NodeId id : {1U, 2U, 3U}) {
       nodes[id] = std::make_unique<Node>(id, random.next());
       start(*nodes[id]);
@@ -68,6 +68,11 @@ class DiskGroup {
     options.hooks.send = [this](const Message& message) { deliver(message); };
     options.memory_is_short = [&node](uint64_t) { return node.cold; };
     node.replica = std::make_unique<RandomReplica>(reactor, *node.engine, std::move(options));
+    if (!parts) {
+      CollectionLimits limits = node.keyspace().limits();
+      limits.large_bytes = 1 << 30;
+      node.keyspace().set_limits(limits);
+    }
     node.shard().events().on_outdated = [&node](std::string_view) { node.start_anew = true; };
     node.shard().events().on_failure = [](const Status& s) { FAIL(s.message()); };
     node.recovered = open_and_recover(node.shard()).status();
@@ -211,6 +216,7 @@ class DiskGroup {
   }
 
   SimReactor reactor;
+  const bool parts;  // false: no value counts as large, so every key has one record
   SeededRandom random;
   std::map<NodeId, std::unique_ptr<Node>> nodes;
   std::function<bool(Message*)> change;  // false: it is lost
