@@ -347,7 +347,7 @@ TEST_CASE("snapshot: another shard of the node serves meanwhile, and notices not
     if (written == 5) world.checkpoint(other.shard);
   }
   world.check_same();
-  CHECK(written > 10);
+  CHECK(written > 5);  // The checkpoint came in the middle.
   CHECK(other.keyspace.size(0) == written);
   CHECK(other.shard.epoch() == epoch);
   CHECK(changes == 0);
