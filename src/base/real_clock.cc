@@ -4,14 +4,16 @@
 
 namespace holdfast {
 
-int64_t read_clock_ns(clockid_t clock) {
+Duration read_clock(clockid_t clock) {
   timespec now{};
   HF_ASSERT(clock_gettime(clock, &now) == 0);
-  return int64_t{now.tv_sec} * kNsPerSecond + now.tv_nsec;
+  return std::chrono::seconds(now.tv_sec) + Duration(now.tv_nsec);
 }
 
-int64_t RealClock::mono_ns() { return read_clock_ns(CLOCK_MONOTONIC); }
-int64_t RealClock::boot_ns() { return read_clock_ns(CLOCK_BOOTTIME); }
-int64_t RealClock::machine_us() { return read_clock_ns(CLOCK_REALTIME) / 1000; }
+MonoTime RealClock::mono() { return MonoTime(read_clock(CLOCK_MONOTONIC)); }
+BootTime RealClock::boot() { return BootTime(read_clock(CLOCK_BOOTTIME)); }
+WallTime RealClock::machine_time() {
+  return WallTime(duration_cast<WallTime::duration>(read_clock(CLOCK_REALTIME)));
+}
 
 }  // namespace holdfast

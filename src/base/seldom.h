@@ -5,24 +5,26 @@
 #include <map>
 #include <string>
 
+#include "base/clock.h"
+
 namespace holdfast {
 
 class Seldom {
  public:
   // Whether to say it: it was not said for a while.
-  bool may_say(const std::string& what, int64_t now_ns) {
+  bool may_say(const std::string& what, MonoTime now) {
     if (said_.size() >= kMaxSaid) said_.clear();
-    const auto [said, fresh] = said_.try_emplace(what, now_ns);
-    if (!fresh && now_ns - said->second < kSayAgainNs) return false;
-    said->second = now_ns;
+    const auto [said, fresh] = said_.try_emplace(what, now);
+    if (!fresh && now - said->second < kSayAgain) return false;
+    said->second = now;
     return true;
   }
 
  private:
-  static constexpr int64_t kSayAgainNs = 10'000'000'000;
+  static constexpr Duration kSayAgain = 10s;
   static constexpr size_t kMaxSaid = 64;
 
-  std::map<std::string, int64_t> said_;  // when
+  std::map<std::string, MonoTime> said_;  // when
 };
 
 }  // namespace holdfast

@@ -154,11 +154,11 @@ class CutOver {
     // Whoever ends this now would leave a Redis that refuses writes, and no other server that takes
     // them. All of it takes seconds, whatever happens.
     for (const int signal : {SIGINT, SIGTERM, SIGHUP}) std::signal(signal, SIG_IGN);
-    const int64_t paused_ns = clock_.mono_ns();
+    const MonoTime paused_at = clock_.mono();
     status = pause_writes();
     if (!status.ok()) return status;
     status = hand_over();
-    const int64_t ms = (clock_.mono_ns() - paused_ns) / kNsPerMs;
+    const int64_t ms = (clock_.mono() - paused_at) / 1ms;
     // Who would write there now, and lose it, has a few seconds to be stopped.
     const bool rests = gave_ && !refuses_.ok();
     if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});

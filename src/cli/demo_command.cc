@@ -30,7 +30,7 @@ constexpr int64_t kDemoQuietMs = 5000;
 
 volatile std::sig_atomic_t demo_interrupted_by = 0;
 
-int64_t demo_now_ms() { return RealClock().mono_ns() / kNsPerMs; }
+int64_t demo_now_ms() { return RealClock().mono().time_since_epoch() / 1ms; }
 std::string demo_key(uint64_t write) { return fmt::format("demo:{}", write); }
 std::string demo_value(uint64_t write) { return fmt::format("write number {}", write); }
 

@@ -36,11 +36,11 @@ std::string_view chart_bar(size_t height) {
 DemoScreen::DemoScreen()
     : terminal_(::isatty(STDOUT_FILENO) != 0 && environment_value("TERM") != "dumb"),
       colours_(terminal_ && environment_value("NO_COLOR").empty()),
-      began_ns_(RealClock().mono_ns()) {
+      began_at_(RealClock().mono()) {
   print(paint(kStyleBold, "Holdfast demo: does an OK survive kill -9?") + "\n");
 }
 
-int64_t DemoScreen::elapsed_ms() const { return (RealClock().mono_ns() - began_ns_) / kNsPerMs; }
+int64_t DemoScreen::elapsed_ms() const { return (RealClock().mono() - began_at_) / 1ms; }
 
 std::string DemoScreen::paint(std::string_view style, std::string_view text) const {
   return colours_ ? fmt::format("\x1b[{}m{}\x1b[0m", style, text) : std::string(text);

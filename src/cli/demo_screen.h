@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
+
 namespace holdfast {
 
 class DemoScreen {
@@ -34,7 +36,7 @@ class DemoScreen {
   void show_progress(const std::string& chart, const std::string& text);
 
   const bool terminal_, colours_;
-  const int64_t began_ns_;
+  const MonoTime began_at_;
   int64_t shown_ms_ = 0;  // when the progress line was last drawn
   int64_t writes_began_ms_ = 0, column_ms_ = 1;
   std::vector<uint64_t> columns_;   // writes acknowledged in each

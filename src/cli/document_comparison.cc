@@ -77,10 +77,9 @@ Status DocumentComparison::look_at(int db, std::vector<std::string> keys, bool v
   const auto received = [this] { return source_->received_bytes() + replica_->received_bytes(); };
   uint64_t before_look = 0;
   for (int look = 0; look < kLooks; ++look) {
-    if (const int64_t now_ns = RealClock().mono_ns();
-        look > 0 || now_ns - caught_up_ns_ > kNsPerSecond) {
+    if (const MonoTime now = RealClock().mono(); look > 0 || now - caught_up_at_ > 1s) {
       if (const Status waited = catch_up_(); !waited.ok()) return waited;
-      caught_up_ns_ = now_ns;
+      caught_up_at_ = now;
     }
     before_look = received();
     const auto found = values_->find(std::exchange(keys, {}), values);

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/status.h"
 #include "cli/value_comparison.h"
 #include "resp/protocol/resp_client.h"
@@ -42,7 +43,7 @@ class DocumentComparison {
   Status look_at(int db, std::vector<std::string> keys, bool values);
 
   const std::function<Status()> catch_up_;
-  int64_t caught_up_ns_ = 0;
+  MonoTime caught_up_at_;
   std::unique_ptr<RespClient> source_, replica_;
   std::optional<ValueComparison> values_;
   std::map<int, std::set<std::string>> doubts_;  // by database

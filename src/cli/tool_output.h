@@ -28,9 +28,9 @@ inline ExitCode fail(ExitCode code, const std::string& why) {
 struct ProgressLine {
   static bool on_terminal() { return ::isatty(STDERR_FILENO) != 0; }
   bool due() {
-    const int64_t now_ns = RealClock().mono_ns();
-    if (now_ns - shown_ns < interval_ns) return false;
-    shown_ns = now_ns;
+    const MonoTime now = RealClock().mono();
+    if (now - shown_at < interval) return false;
+    shown_at = now;
     return true;
   }
   static void show(const std::string& text) {
@@ -40,8 +40,8 @@ struct ProgressLine {
     if (on_terminal()) show("");
   }
 
-  int64_t shown_ns = RealClock().mono_ns();
-  int64_t interval_ns = (on_terminal() ? 1 : 10) * kNsPerSecond;
+  MonoTime shown_at = RealClock().mono();
+  Duration interval = (on_terminal() ? 1 : 10) * 1s;
 };
 
 // Prints a line about the course of the work to standard error.

@@ -18,56 +18,56 @@ Wait::Wait(std::string what, Terms terms, std::FILE* output)
 }
 
 Status Wait::pause_after(const Status& outcome) {
-  const int64_t now_ns = RealClock().mono_ns();
-  Status goes_on = note(outcome, now_ns);
-  if (goes_on.ok() && failed_ns_) {
-    const int64_t waited_ms = (now_ns - *failed_ns_) / kNsPerMs;
+  const MonoTime now = RealClock().mono();
+  Status goes_on = note(outcome, now);
+  if (goes_on.ok() && failed_at_) {
+    const int64_t waited_ms = (now - *failed_at_) / 1ms;
     pause_ms(std::clamp(waited_ms / 4, terms_.min_pause_ms, terms_.max_pause_ms));
   }
   return goes_on;
 }
 
-Status Wait::note(const Status& outcome, int64_t now_ns) {
+Status Wait::note(const Status& outcome, MonoTime now) {
   constexpr int kDeniedS = 8;
-  const int64_t begun_ns = attempt_ns_.value_or(now_ns);
-  if (attempt_ns_) attempt_ns_ = outcome.ok() ? std::optional(now_ns) : std::nullopt;
-  const auto seconds_since = [&](std::optional<int64_t>& since_ns) {
-    if (!since_ns) since_ns = begun_ns;
-    return (now_ns - *since_ns) / kNsPerSecond;
+  const MonoTime begun_at = attempt_at_.value_or(now);
+  if (attempt_at_) attempt_at_ = outcome.ok() ? std::optional(now) : std::nullopt;
+  const auto seconds_since = [&](std::optional<MonoTime>& since) {
+    if (!since) since = begun_at;
+    return (now - *since) / 1s;
   };
-  const int64_t waited_s = seconds_since(failed_ns_);
+  const int64_t waited_s = seconds_since(failed_at_);
   if (outcome.ok()) {
-    if (told_ns_) print(fmt::format("the wait for {} is over after {} s", what_, waited_s));
-    failed_ns_ = stalled_ns_ = denied_ns_ = told_ns_ = std::nullopt;
+    if (told_at_) print(fmt::format("the wait for {} is over after {} s", what_, waited_s));
+    failed_at_ = stalled_at_ = denied_at_ = told_at_ = std::nullopt;
     has_worked_ = true;
     return {};
   }
   const bool follows = terms_.seconds == kNoDeadline;
   if (outcome.code() == Code::kUnavailable) {
-    denied_ns_.reset();
+    denied_at_.reset();
   } else if (outcome.code() != Code::kDenied || !(follows || has_worked_) ||
-             seconds_since(denied_ns_) >= kDeniedS) {
+             seconds_since(denied_at_) >= kDeniedS) {
     return outcome;
   }
-  if (!follows && seconds_since(stalled_ns_) >= terms_.seconds) {
+  if (!follows && seconds_since(stalled_at_) >= terms_.seconds) {
     return with_context(fmt::format("gave up waiting for {} after {} s", what_, waited_s), outcome);
   }
   constexpr int kQuietS = 2;
-  if (waited_s >= kQuietS) tell(outcome.message(), now_ns);
+  if (waited_s >= kQuietS) tell(outcome.message(), now);
   return {};
 }
 
-void Wait::extend(int64_t now_ns) {
-  stalled_ns_.reset();
-  if (attempt_ns_) attempt_ns_ = now_ns;
+void Wait::extend(MonoTime now) {
+  stalled_at_.reset();
+  if (attempt_at_) attempt_at_ = now;
 }
 
 // A reason may hold a count that changes all the time, so even a new one has to wait its turn.
-void Wait::tell(const std::string& reason, int64_t now_ns) {
-  constexpr int64_t kNewReasonNs = 5 * kNsPerSecond, kReminderNs = 60 * kNsPerSecond;
-  if (told_ns_ && now_ns - *told_ns_ < (reason == told_reason_ ? kReminderNs : kNewReasonNs))
+void Wait::tell(const std::string& reason, MonoTime now) {
+  constexpr Duration kNewReasonTime = 5s, kReminderTime = 60s;
+  if (told_at_ && now - *told_at_ < (reason == told_reason_ ? kReminderTime : kNewReasonTime))
     return;
-  told_ns_ = now_ns;
+  told_at_ = now;
   told_reason_ = reason;
   print(fmt::format("waiting for {}: {}", what_, reason));
 }

@@ -54,14 +54,14 @@ class Wait {
 
   // If the attempt fails, the time since now or since its last progress counts as waiting. Without
   // this call, an attempt is taken to have been at work until it failed.
-  void begin_attempt(int64_t now_ns = RealClock().mono_ns()) { attempt_ns_ = now_ns; }
+  void begin_attempt(MonoTime now = RealClock().mono()) { attempt_at_ = now; }
   // Takes the outcome of an attempt, and pauses if it has failed. An error means that the caller
   // must give up, and has the outcome's code. After a success, the next failure begins a new wait.
   Status pause_after(const Status& outcome);
   // Takes an outcome without pausing, for a loop that has other work meanwhile.
-  Status note(const Status& outcome, int64_t now_ns = RealClock().mono_ns());
+  Status note(const Status& outcome, MonoTime now = RealClock().mono());
   // Sets the deadline anew, because the work that is waited for has advanced.
-  void extend(int64_t now_ns = RealClock().mono_ns());
+  void extend(MonoTime now = RealClock().mono());
 
  private:
   static Status status_of(const Status& status) { return status; }
@@ -69,7 +69,7 @@ class Wait {
   static Status status_of(const Result<T>& result) {
     return result.status();
   }
-  void tell(const std::string& reason, int64_t now_ns);
+  void tell(const std::string& reason, MonoTime now);
   void print(const std::string& line) const;
 
   const std::string what_;
@@ -77,9 +77,9 @@ class Wait {
   std::FILE* const output_;
   bool has_worked_ = false;
   // Since when attempts have failed, have failed without progress, and have been denied.
-  std::optional<int64_t> failed_ns_, stalled_ns_, denied_ns_;
-  std::optional<int64_t> attempt_ns_;  // when the current attempt began, or last advanced
-  std::optional<int64_t> told_ns_;
+  std::optional<MonoTime> failed_at_, stalled_at_, denied_at_;
+  std::optional<MonoTime> attempt_at_;  // when the current attempt began, or last advanced
+  std::optional<MonoTime> told_at_;
   std::string told_reason_;
 };
 

@@ -14,9 +14,9 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kWeighNs = 1'000'000'000;
+constexpr Duration kWeighTime = 1s;
 // A primary that reports weights at all does so within this time.
-constexpr int64_t kReportsNs = 3'000'000'000;
+constexpr Duration kReportsTime = 3s;
 constexpr int64_t kLastingWindows = 3;
 // A node can host 160 shards. The rest is left for the operator, and for copies that move.
 constexpr uint64_t kMaxCopiesOnNode = 128;
@@ -66,9 +66,9 @@ std::string name_of(const SlotWeight& part) {
 }  // namespace
 
 void Balancer::report(const ClusterMap& map, const Member& from, const Weights& weights,
-                      int64_t now_ns) {
-  if (!first_report_ns_) first_report_ns_ = now_ns;
-  last_report_ns_ = now_ns;
+                      BootTime now) {
+  if (!first_report_at_) first_report_at_ = now;
+  last_report_at_ = now;
   std::erase_if(told_, [&map](const auto& each) { return map.shard(each.first) == nullptr; });
   for (const ShardWeights& told : weights.shards) {
     const ClusterShard* shard = map.shard(told.shard);
@@ -80,7 +80,7 @@ void Balancer::report(const ClusterMap& map, const Member& from, const Weights& 
     }
     Told& known = told_[told.shard];
     known.weights = told;
-    known.heard_ns = now_ns;
+    known.heard_at = now;
     known.least_bytes =
         told.has_bytes ? bytes : std::max(known.least_bytes, keys * SlotWeight::kBytesPerKey);
   }
@@ -89,8 +89,8 @@ void Balancer::report(const ClusterMap& map, const Member& from, const Weights& 
 void Balancer::drop_plan() {
   plan_.clear();
   by_count_ = false;
-  looked_ns_ = INT64_MIN / 2;
-  uneven_since_ns_.reset();
+  looked_at_ = BootTime(Duration::min() / 2);
+  uneven_since_.reset();
 }
 
 Balancer::Survey Balancer::survey(const ClusterMap& map) const {
@@ -104,7 +104,7 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
     if (shard.slots.empty()) continue;
     const auto told = told_.find(shard.id);
     const bool reports =
-        told != told_.end() && last_report_ns_ - told->second.heard_ns < kReportsNs;
+        told != told_.end() && last_report_at_ - told->second.heard_at < kReportsTime;
     total.measured =
         reports && told->second.weights.has_bytes && covers(told->second.weights, shard);
     if (found.waits_for.empty() && !total.measured) {
@@ -130,10 +130,10 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
 }
 
 // Nodes of released versions report no weights, so their clusters go by slots too.
-bool Balancer::counts_slots(const Survey& survey, int64_t now_ns) const {
-  if (!first_report_ns_) return true;
+bool Balancer::counts_slots(const Survey& survey, BootTime now) const {
+  if (!first_report_at_) return true;
   return survey.least_bytes < options_.least_bytes &&
-         (survey.waits_for.empty() || now_ns - *first_report_ns_ >= kReportsNs);
+         (survey.waits_for.empty() || now - *first_report_at_ >= kReportsTime);
 }
 
 std::vector<BalanceStep> Balancer::steps_for(const ClusterMap& map, const Survey& survey,
@@ -185,27 +185,27 @@ std::vector<BalanceStep> Balancer::left_of_plan(const ClusterMap& map) const {
   return left;
 }
 
-std::optional<ShardOrder> Balancer::look(const ClusterMap& map, int64_t now_ns) {
+std::optional<ShardOrder> Balancer::look(const ClusterMap& map, BootTime now) {
   if (!map.balances) drop_plan();
-  if (!map.balances || now_ns - looked_ns_ < kWeighNs) return {};
-  looked_ns_ = now_ns;
-  const Survey now = survey(map);
-  by_count_ = counts_slots(now, now_ns);
+  if (!map.balances || now - looked_at_ < kWeighTime) return {};
+  looked_at_ = now;
+  const Survey seen = survey(map);
+  by_count_ = counts_slots(seen, now);
   plan_ = left_of_plan(map);
-  if (!plan_.empty() || !now.waits_for.empty()) {
-    uneven_since_ns_.reset();
+  if (!plan_.empty() || !seen.waits_for.empty()) {
+    uneven_since_.reset();
     return {};
   }
-  std::vector<BalanceStep> steps = steps_for(map, now, true);
+  std::vector<BalanceStep> steps = steps_for(map, seen, true);
   if (steps.empty()) {
-    uneven_since_ns_.reset();
+    uneven_since_.reset();
     return {};
   }
-  if (!uneven_since_ns_) uneven_since_ns_ = now_ns;
-  const bool lasted = now_ns - *uneven_since_ns_ >= kLastingWindows * options_.window_s * kWeighNs;
+  if (!uneven_since_) uneven_since_ = now;
+  const bool lasted = now - *uneven_since_ >= kLastingWindows * options_.window_s * kWeighTime;
   // A plan for size weighs the load too, or it could send a busy slot where it cannot stay.
-  if (!lasted && steps_for(map, now, false).empty()) return {};
-  uneven_since_ns_.reset();
+  if (!lasted && steps_for(map, seen, false).empty()) return {};
+  uneven_since_.reset();
   const BalanceStep& first = steps.front();
   if (first.kind == BalanceStep::kSplit) return JoinShard{};
   if (first.kind == BalanceStep::kMerge && first.slots.empty()) return LeaveShard{first.from};
@@ -220,18 +220,18 @@ Balancing Balancer::wish() const {
   return wish;
 }
 
-std::vector<BalanceStep> Balancer::plan(const ClusterMap& map, int64_t now_ns) const {
+std::vector<BalanceStep> Balancer::plan(const ClusterMap& map, BootTime now) const {
   if (std::vector<BalanceStep> left = left_of_plan(map); !left.empty()) return left;
-  const Survey now = survey(map);
-  const bool by_count = counts_slots(now, now_ns);
+  const Survey seen = survey(map);
+  const bool by_count = counts_slots(seen, now);
   std::vector<BalanceStep> steps;
   for (const Move& move : by_count ? plan_by_count(map) : std::vector<Move>()) {
     steps.push_back({BalanceStep::kMove, move.from, move.to, {move.slots}});
   }
-  if (steps.empty() && now.waits_for.empty()) steps = steps_for(map, now, true);
+  if (steps.empty() && seen.waits_for.empty()) steps = steps_for(map, seen, true);
   if (!steps.empty()) return steps;
-  std::string waits_for = by_count && !now.all_report ? "" : now.waits_for;
-  if (waits_for.empty() && !now.has_load && now.commands >= options_.least_commands) {
+  std::string waits_for = by_count && !seen.all_report ? "" : seen.waits_for;
+  if (waits_for.empty() && !seen.has_load && seen.commands >= options_.least_commands) {
     waits_for = fmt::format("the load{}", kIsBeingMeasured);
   }
   if (!waits_for.empty()) steps.push_back({.kind = BalanceStep::kWait, .waits_for = waits_for});
@@ -239,15 +239,15 @@ std::vector<BalanceStep> Balancer::plan(const ClusterMap& map, int64_t now_ns) c
 }
 
 BalanceStatus Balancer::status(const ClusterMap& map) const {
-  const Survey now = survey(map);
-  BalanceStatus status{now.totals, {}};
-  const bool sized = now.bytes >= options_.least_bytes;
-  const bool loaded = now.has_load && now.commands >= options_.least_commands;
-  const double most = kHighLevel / static_cast<double>(now.shards.size());
-  for (const WeighedShard& shard : now.shards) {
+  const Survey seen = survey(map);
+  BalanceStatus status{seen.totals, {}};
+  const bool sized = seen.bytes >= options_.least_bytes;
+  const bool loaded = seen.has_load && seen.commands >= options_.least_commands;
+  const double most = kHighLevel / static_cast<double>(seen.shards.size());
+  for (const WeighedShard& shard : seen.shards) {
     for (const SlotWeight& part : shard.parts) {
-      const double of_bytes = ratio(part.bytes, now.bytes);
-      const double of_load = ratio(part.commands, now.commands);
+      const double of_bytes = ratio(part.bytes, seen.bytes);
+      const double of_load = ratio(part.commands, seen.commands);
       if (part.slots.first != part.slots.last) continue;
       if (sized && of_bytes > most) {
         status.notes.push_back(
@@ -268,7 +268,7 @@ BalanceStatus Balancer::status(const ClusterMap& map) const {
   if (!zone.empty() && std::ranges::count(map.nodes, zone, &NodeRecord::zone) == 0) {
     status.notes.push_back("no storage node is in balance.primary_zone, " + quoted(zone, 64));
   }
-  if (!map.balances && now.waits_for.empty() && !even_out(now.shards, {sized, loaded}).empty()) {
+  if (!map.balances && seen.waits_for.empty() && !even_out(seen.shards, {sized, loaded}).empty()) {
     status.notes.emplace_back(
         "the shards are uneven in size or load: holdfast rebalance --dry-run shows what would "
         "move");

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "coord/even_out.h"
 #include "coord/planner.h"
 #include "options/options.h"
@@ -35,21 +36,21 @@ class Balancer {
   Balancer(const BalanceOptions& options, uint32_t least_shards)
       : options_(options), least_shards_(least_shards) {}
 
-  void report(const ClusterMap& map, const Member& from, const Weights& weights, int64_t now_ns);
+  void report(const ClusterMap& map, const Member& from, const Weights& weights, BootTime now);
   void drop_plan();
   // Looks at the cluster, now and then only. Returns a change of the shards if one is due.
-  std::optional<ShardOrder> look(const ClusterMap& map, int64_t now_ns);
+  std::optional<ShardOrder> look(const ClusterMap& map, BootTime now);
   // What the planner is to do for balance now.
   Balancing wish() const;
 
   // What is left of the plan, or what would be done if the map balanced.
-  std::vector<BalanceStep> plan(const ClusterMap& map, int64_t now_ns) const;
+  std::vector<BalanceStep> plan(const ClusterMap& map, BootTime now) const;
   BalanceStatus status(const ClusterMap& map) const;
 
  private:
   struct Told {
     ShardWeights weights;
-    int64_t heard_ns = 0;
+    BootTime heard_at = {};
     // A shard that is still being measured, as after a failover, must not be taken for empty.
     uint64_t least_bytes = 0;
   };
@@ -62,7 +63,7 @@ class Balancer {
   };
 
   Survey survey(const ClusterMap& map) const;
-  bool counts_slots(const Survey& survey, int64_t now_ns) const;
+  bool counts_slots(const Survey& survey, BootTime now) const;
   std::vector<BalanceStep> steps_for(const ClusterMap& map, const Survey& survey,
                                      bool with_load) const;
   std::optional<BalanceStep> reshape(const ClusterMap& map, const Survey& survey) const;
@@ -71,9 +72,9 @@ class Balancer {
   const BalanceOptions& options_;
   const uint32_t least_shards_;
   std::map<ShardId, Told> told_;
-  std::optional<int64_t> first_report_ns_;
-  int64_t last_report_ns_ = 0, looked_ns_ = 0;
-  std::optional<int64_t> uneven_since_ns_;  // in load alone
+  std::optional<BootTime> first_report_at_;
+  BootTime last_report_at_, looked_at_;
+  std::optional<BootTime> uneven_since_;  // in load alone
   std::vector<BalanceStep> plan_;
   bool by_count_ = false;  // as of the last look
 };

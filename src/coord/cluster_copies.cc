@@ -13,9 +13,9 @@ namespace {
 
 // What a new member may lack: others wait for it if they need it for a quorum.
 constexpr Seq kNearEntries = 4096;
-constexpr int64_t kCopiesPlanNs = 100'000'000;
+constexpr Duration kCopiesPlanTime = 100ms;
 // A shard's primary is left where it is for so long after a change, unless there is trouble.
-constexpr int64_t kCalmNs = 10'000'000'000;
+constexpr Duration kCalmTime = 10s;
 
 bool has(const std::vector<Member>& members, const Member& member) {
   return std::ranges::find(members, member) != members.end();
@@ -80,7 +80,7 @@ bool ClusterCore::learners_on_their_way() {
     members.push_back(learner);
     const NodeRecord* node = map_.node(learner.node);
     const bool there = node != nullptr && node->store == learner.store &&
-                       !steps_back(node->state) && alive(learner.node, options_.replace_ns);
+                       !steps_back(node->state) && alive(learner.node, options_.replace_after);
     ClusterShard* wished = wished_.shard(shard.id);
     const bool stays = (there && has(copies_.keep(shard, members), learner)) ||
                        !shards_[shard.id].change->idle() || wished == nullptr ||
@@ -118,8 +118,8 @@ std::string ClusterCore::lacking_copies() const {
 // One copy after the other; then, if the map balances, who leads.
 void ClusterCore::move_copies(Actions* actions) {
   if (!copies_lack_.empty()) waits(copies_lack_);
-  if (now_ - copies_planned_ns_ < kCopiesPlanNs) return;
-  copies_planned_ns_ = now_;
+  if (now_ - copies_planned_at_ < kCopiesPlanTime) return;
+  copies_planned_at_ = now_;
   copies_lack_ = lacking_copies();
   if (learners_on_their_way()) return;
   std::set<ShardId> busy, resting;
@@ -130,8 +130,8 @@ void ClusterCore::move_copies(Actions* actions) {
         state.change->idle() && shard.record.active.epoch != 0 && wished_.shard(shard.id) &&
         std::ranges::all_of(members, [this](const Member& member) { return fresh(member); });
     if (!whole) busy.insert(shard.id);
-    const int64_t last_ns = std::max(state.since_ns, state.handover_asked_ns);
-    if (!whole || now_ - last_ns < kCalmNs) resting.insert(shard.id);
+    const BootTime last_time = std::max(state.since, state.handover_asked_at);
+    if (!whole || now_ - last_time < kCalmTime) resting.insert(shard.id);
   }
   const std::vector<Member> able = able_nodes();
   if (const auto copy = copies_.next_copy(map_, able, busy)) {
@@ -140,7 +140,7 @@ void ClusterCore::move_copies(Actions* actions) {
   }
   if (const auto primary = copies_.next_primary(map_, able, resting, ranks_)) {
     ask_handover(*map_.shard(primary->shard), primary->on, {}, actions);
-    copies_planned_ns_ += kCalmNs / 10;  // the next one when this has led to something
+    copies_planned_at_ += kCalmTime / 10;  // the next one when this has led to something
   }
 }
 

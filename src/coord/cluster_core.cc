@@ -13,14 +13,14 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMinuteNs = 60'000'000'000;
+constexpr Duration kMinute = 60s;
 // So long after its activation a view's primary must have taken its role.
-constexpr int64_t kSettleNs = 250'000'000;
+constexpr Duration kSettleTime = 250ms;
 // So long a primary may take no writes while its members are there: it waits for something that
 // another one may have (a record that is damaged, a link).
-constexpr int64_t kUselessNs = 5'000'000'000;
+constexpr Duration kUselessTime = 5s;
 // A handover that did not come about by then is asked for again, or given up.
-constexpr int64_t kHandoverNs = 1'000'000'000;
+constexpr Duration kHandoverTime = 1s;
 
 std::string record_text(const ShardRecord& before, const ShardRecord& after) {
   if (after.active.epoch != before.active.epoch) {
@@ -47,9 +47,9 @@ ClusterCore::ClusterCore(const Options& options)
       ranks_(or_defaults(options.ranks)),
       balancer_(or_defaults(options.balance), options.shards) {}
 
-void ClusterCore::lead(ClusterMap map, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
-  led_since_ns_ = now_ns;
+void ClusterCore::lead(ClusterMap map, BootTime now, Actions* actions) {
+  passed(now);
+  led_since_ = now;
   leading_ = true;
   map_ = wished_ = std::move(map);
   proposing_ = dirty_ = recovering_ = false;
@@ -77,7 +77,7 @@ void ClusterCore::start_over(const ClusterShard& shard) {
   options.shard = shard.id;
   Shard& state = shards_[shard.id] = {};
   state.change = std::make_unique<ViewChange>(options, shard.record);
-  state.since_ns = now_;
+  state.since = now_;
 }
 
 // Where it listens is what its own configuration says: it may have been moved while it was stopped.
@@ -96,51 +96,51 @@ void ClusterCore::follow(ClusterMap map) {
 }
 
 // A coordinator that does not run hears nobody, so little of that time is silence of the nodes.
-void ClusterCore::passed(int64_t now_ns) {
-  const int64_t passed_ns = now_ns - std::exchange(now_, now_ns);
-  if (passed_ns <= ReplicaCore::kAsleepNs) return;
-  const int64_t slept_ns = passed_ns - ReplicaCore::kCountedOfSleepNs;
-  led_since_ns_ += slept_ns;
+void ClusterCore::passed(BootTime now) {
+  const Duration passed = now - std::exchange(now_, now);
+  if (passed <= ReplicaCore::kAsleepTime) return;
+  const Duration slept = passed - ReplicaCore::kCountedOfSleep;
+  led_since_ += slept;
   for (auto& [id, node] : nodes_) {
-    node.heard_ns += slept_ns;
-    if (node.lost_ns != 0) node.lost_ns += slept_ns;
+    node.heard_at += slept;
+    if (node.lost_at != BootTime()) node.lost_at += slept;
   }
   // The message that activates a view may not have left before the coordinator slept.
-  for (auto& [id, shard] : shards_) shard.since_ns += slept_ns;
+  for (auto& [id, shard] : shards_) shard.since += slept;
 }
 
-void ClusterCore::report(const Member& from, const NodeReport& report, int64_t now_ns,
+void ClusterCore::report(const Member& from, const NodeReport& report, BootTime now,
                          Actions* actions, uint64_t identity) {
-  passed(now_ns);
-  Node heard{from, report, now_ns, 0, identity};
+  passed(now);
+  Node heard{from, report, now, {}, identity};
   if (is_stranger(heard)) {
     strangers_[from.node] = std::move(heard);
     return;
   }
   Node& node = nodes_[from.node];
-  heard.reported_ns = node.reported_ns;
-  std::shift_right(heard.reported_ns.begin(), heard.reported_ns.end(), 1);
-  heard.reported_ns.front() = now_ns;
+  heard.reported_at = node.reported_at;
+  std::shift_right(heard.reported_at.begin(), heard.reported_at.end(), 1);
+  heard.reported_at.front() = now;
   node = std::move(heard);
   if (!leading_) return;
   note_node(from.node, node);
   propose(actions);
 }
 
-void ClusterCore::busy(const Member& from, int64_t now_ns) {
-  passed(now_ns);
+void ClusterCore::busy(const Member& from, BootTime now) {
+  passed(now);
   const auto found = nodes_.find(from.node);
-  if (found != nodes_.end() && found->second.member == from) found->second.heard_ns = now_ns;
+  if (found != nodes_.end() && found->second.member == from) found->second.heard_at = now;
 }
 
-void ClusterCore::link_lost(NodeId node, int64_t now_ns) {
-  passed(now_ns);
+void ClusterCore::link_lost(NodeId node, BootTime now) {
+  passed(now);
   const auto found = nodes_.find(node);
-  if (found != nodes_.end()) found->second.lost_ns = now_ns;
+  if (found != nodes_.end()) found->second.lost_at = now;
 }
 
-void ClusterCore::receive(const Message& message, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+void ClusterCore::receive(const Message& message, BootTime now, Actions* actions) {
+  passed(now);
   if (const auto* map = std::get_if<MapIs>(&message.body)) return learn(message.from.node, *map);
   if (const auto* weights = std::get_if<Weights>(&message.body)) {
     return balancer_.report(map_, message.from, *weights, now_);
@@ -170,11 +170,11 @@ void ClusterCore::receive(const Message& message, int64_t now_ns, Actions* actio
   propose(actions);
 }
 
-void ClusterCore::decided(int64_t now_ns, Actions* actions) {
+void ClusterCore::decided(BootTime now, Actions* actions) {
   HF_ASSERT(leading_ && proposing_);
-  passed(now_ns);
+  passed(now);
   map_ = std::move(proposed_);
-  if (recovering_) return lead(std::exchange(map_, {}), now_ns, actions);
+  if (recovering_) return lead(std::exchange(map_, {}), now, actions);
   copies_ = CopiesPlanner(map_);
   moves_.map_changed();
   wished_.revision = map_.revision;
@@ -187,7 +187,7 @@ void ClusterCore::decided(int64_t now_ns, Actions* actions) {
     ViewChange::Actions done;
     shards_[id].change->decided(now_, &done);
     if (shards_[id].change->idle()) {
-      shards_[id].since_ns = now_;
+      shards_[id].since = now_;
       shards_[id].handover_to = {};
     }
     run(id, done, actions);
@@ -196,8 +196,8 @@ void ClusterCore::decided(int64_t now_ns, Actions* actions) {
   propose(actions);
 }
 
-void ClusterCore::tick(int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+void ClusterCore::tick(BootTime now, Actions* actions) {
+  passed(now);
   watch();
   if (!leading_) return moves_.watch(map_, now_);
   waits_for_.clear();
@@ -266,14 +266,12 @@ void ClusterCore::end_shards() {
 
 // --- what nodes are ---
 
-bool ClusterCore::alive(NodeId node, int64_t within_ns) const {
-  return silent_ns(node, now_) < within_ns;
-}
+bool ClusterCore::alive(NodeId node, Duration within) const { return silence(node, now_) < within; }
 
-int64_t ClusterCore::silent_ns(NodeId node, int64_t now_ns) const {
+Duration ClusterCore::silence(NodeId node, BootTime now) const {
   const auto found = nodes_.find(node);
-  const int64_t heard = found == nodes_.end() ? led_since_ns_ : found->second.heard_ns;
-  return now_ns - std::max(heard, led_since_ns_);
+  const BootTime heard = found == nodes_.end() ? led_since_ : found->second.heard_at;
+  return now - std::max(heard, led_since_);
 }
 
 // It reported lately, with the store that the member has, and is of this cluster.
@@ -282,28 +280,28 @@ bool ClusterCore::fresh(const Member& member) const {
   if (found == nodes_.end() || gone(member.node)) return false;
   if (found->second.report.revision > map_.revision) return false;
   if (found->second.member != member && !mutant(Mutant::kCountAnyStore)) return false;
-  return alive(member.node, options_.suspect_ns);
+  return alive(member.node, options_.suspect_after);
 }
 
 // How many of those who report themselves cannot reach it.
-int64_t ClusterCore::missed_by(NodeId node, int64_t now_ns) const {
+int64_t ClusterCore::missed_by(NodeId node, BootTime now) const {
   return std::ranges::count_if(nodes_, [&](const auto& each) {
     const auto& suspects = each.second.report.suspects;
-    return each.first != node && silent_ns(each.first, now_ns) < options_.suspect_ns &&
+    return each.first != node && silence(each.first, now) < options_.suspect_after &&
            std::ranges::find(suspects, node) != suspects.end();
   });
 }
 
-int64_t ClusterCore::failure_reports(NodeId node, int64_t now_ns) const {
-  const bool silent = silent_ns(node, now_ns) >= options_.suspect_ns;
-  return missed_by(node, now_ns) + (silent ? 1 : 0);
+int64_t ClusterCore::failure_reports(NodeId node, BootTime now) const {
+  const bool silent = silence(node, now) >= options_.suspect_after;
+  return missed_by(node, now) + (silent ? 1 : 0);
 }
 
 // Its connection broke, and it did not come back.
 bool ClusterCore::gone(NodeId node) const {
   const auto found = nodes_.find(node);
-  return found != nodes_.end() && found->second.lost_ns != 0 &&
-         now_ - found->second.lost_ns >= options_.lost_ns;
+  return found != nodes_.end() && found->second.lost_at != BootTime() &&
+         now_ - found->second.lost_at >= options_.lost_after;
 }
 
 const ReplicaReport* ClusterCore::replica_report(const Member& member, ShardId shard) const {
@@ -326,13 +324,13 @@ void ClusterCore::note_node(NodeId id, const Node& heard) {
   if (wished_.shards.empty() && has_copies(heard.report)) return;  // it may turn out to be one
   NodeRecord* known = wished_.node(id);
   if (known == nullptr) {
-    if (now_ - heard.heard_ns >= options_.down_ns) return;  // long ago, and forgotten meanwhile
+    if (now_ - heard.heard_at >= options_.down_time) return;  // long ago, and forgotten meanwhile
     if (options_.is_retired(id, heard.report.resp_address)) return;
     const auto at = std::ranges::find_if(wished_.nodes, [&](const auto& n) { return n.id > id; });
     known = &*wished_.nodes.insert(at, NodeRecord{});
     known->id = id;
   }
-  NodeState state = alive(id, options_.down_ns) ? NodeState::kUp : NodeState::kDown;
+  NodeState state = alive(id, options_.down_time) ? NodeState::kUp : NodeState::kDown;
   if (steps_back(known->state)) state = known->state;
   const bool same = known->store == heard.member.store && known->state == state &&
                     known->address == heard.report.address &&
@@ -352,7 +350,7 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   if (view.epoch == 0) return "its first view";
   if (shard.record.allocated > view.epoch) return "a change was not finished";
   if (!fresh(primary)) return of_node(primary.node) + " does not report";
-  if (!alive(primary.node, options_.unreached_ns) && missed_by(primary.node, now_) > 0) {
+  if (!alive(primary.node, options_.unreached_after) && missed_by(primary.node, now_) > 0) {
     return of_node(primary.node) + " is not reached by others, and does not report";
   }
   const ReplicaReport* replica = replica_report(primary, shard.id);
@@ -362,15 +360,14 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   // meanwhile. So several reports must have arrived since the activation.
   const auto is_current = [&](const Member& member) {
     if (!fresh(member)) return false;
-    const auto& reported_ns = nodes_.at(member.node).reported_ns;
-    return reported_ns.back() >= state.since_ns &&
-           reported_ns.front() - state.since_ns >= kSettleNs;
+    const auto& reported_at = nodes_.at(member.node).reported_at;
+    return reported_at.back() >= state.since && reported_at.front() - state.since >= kSettleTime;
   };
   if (!is_current(primary)) return {};
   if (replica == nullptr || replica->role != Role::kPrimary || replica->epoch != view.epoch) {
     return of_node(primary.node) + " does not lead";
   }
-  if (now_ - std::max(state.since_ns, state.accepted_ns) > kUselessNs) {
+  if (now_ - std::max(state.since, state.accepted_at) > kUselessTime) {
     return of_node(primary.node) + " leads, and takes no writes";
   }
   uint32_t deaf = 0;
@@ -391,7 +388,7 @@ void ClusterCore::note_commits(const ClusterShard& shard, Shard& state) {
 
 // Changes that follow one another too fast are not what helps.
 bool ClusterCore::hasty(Shard& state) const {
-  while (!state.changes.empty() && now_ - state.changes.front() > kMinuteNs) {
+  while (!state.changes.empty() && now_ - state.changes.front() > kMinute) {
     state.changes.pop_front();
   }
   if (state.changes.size() <= options_.hasty_changes) return false;
@@ -402,7 +399,7 @@ bool ClusterCore::hasty(Shard& state) const {
 void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* actions) {
   const View& view = shard.record.active;
   const ReplicaReport* leads = replica_report(view.primary, shard.id);
-  if (leads == nullptr || leads->accepting) state.accepted_ns = now_;
+  if (leads == nullptr || leads->accepting) state.accepted_at = now_;
   const std::string why = suspicion(shard, state);
   if (!why.empty()) {
     const auto answers = static_cast<uint32_t>(
@@ -432,7 +429,7 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
     return;
   }
   if (replace_missing(shard, state, actions)) return;
-  if (now_ - state.handover_asked_ns < kHandoverNs) return;
+  if (now_ - state.handover_asked_at < kHandoverTime) return;
   if (map_.elastic) {
     if (change_members(shard, state, actions)) return;
   } else if (has_too_many(view) && !hasty(state)) {
@@ -444,8 +441,8 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
   const NodeRecord* node = map_.node(view.primary.node);
   const bool drains = node != nullptr && steps_back(node->state);
   // Another log may have been further when the view that an operator asked for was formed.
-  const bool other_wished = now_ < state.wished_until_ns && view.has(state.wished) &&
-                            view.primary != state.wished && now_ - state.since_ns >= kHandoverNs;
+  const bool other_wished = now_ < state.wished_until && view.has(state.wished) &&
+                            view.primary != state.wished && now_ - state.since >= kHandoverTime;
   if (drains || other_wished) {
     const Member to = other_wished ? state.wished : choose_preferred(shard, view.primary.node);
     if (to.valid()) (void)hand_over(shard.id, to.node, now_, actions);
@@ -473,7 +470,7 @@ bool ClusterCore::replace_missing(const ClusterShard& shard, Shard& state, Actio
     const auto found = nodes_.find(member.node);
     const bool other_store = found != nodes_.end() && found->second.member != member &&
                              fresh(found->second.member) && !mutant(Mutant::kCountAnyStore);
-    if (!other_store && alive(member.node, options_.replace_ns)) continue;
+    if (!other_store && alive(member.node, options_.replace_after)) continue;
     const Member instead = other_store ? found->second.member : choose_replacement(shard, member);
     if (!instead.valid() || has_copy_of_past_era(instead.node) || hasty(state)) continue;
     state.changes.push_back(now_);
@@ -532,10 +529,10 @@ Member ClusterCore::choose_preferred(const ClusterShard& shard, NodeId not_this)
 void ClusterCore::begin(const ClusterShard& shard, Shard& state, std::vector<Member> members,
                         Member preferred, const std::string& why, Actions* actions) {
   if (wished_.shard(shard.id) == nullptr) return;  // it ends
-  state.handover_asked_ns = 0;
+  state.handover_asked_at = {};
   state.next.clear();
   state.better = {};
-  if (preferred != state.wished) state.wished_until_ns = 0;
+  if (preferred != state.wished) state.wished_until = {};
   wish(of_shard(shard.id) + ": " + why);
   // A learner that has nothing yet may be receiving a snapshot, which ends with the view. If the
   // next primary sent its log instead, the learner's node would have to restart. So the copy is

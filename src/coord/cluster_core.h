@@ -28,6 +28,7 @@
 #include <vector>
 
 #include <functional>
+#include "base/clock.h"
 #include "base/problem.h"
 #include "coord/balancer.h"
 #include "coord/cluster_moves.h"
@@ -49,17 +50,15 @@ inline constexpr std::string_view kAwaitsFoundingWithData =
 class ClusterCore {
  public:
   struct Options {
-    static constexpr int64_t kMs = 1'000'000;
-
     uint32_t shards = 1;             // of a new cluster
     uint32_t replicas = 3;           //
     uint32_t first_nodes = 0;        // storage nodes that it waits for; 0: `replicas`
-    int64_t suspect_ns = 250 * kMs;  // a primary that was not heard from for so long
+    Duration suspect_after = 250ms;  // a primary that was not heard from for so long
     // Its connection broke, or others cannot reach it, and it did not report within this time.
-    int64_t lost_ns = 60 * kMs;
-    int64_t unreached_ns = 120 * kMs;
-    int64_t down_ns = 1000 * kMs;       // a node that was not heard from is marked so
-    int64_t replace_ns = 30'000 * kMs;  // so long after that its copies are made elsewhere
+    Duration lost_after = 60ms;
+    Duration unreached_after = 120ms;
+    Duration down_time = 1s;       // a node that was not heard from is marked so
+    Duration replace_after = 30s;  // so long after that its copies are made elsewhere
     // More view changes of a shard than this within a minute: the next ones wait, a second at
     // first, then twice as long each. Not where the primary's process is gone for certain.
     size_t hasty_changes = 3;
@@ -93,7 +92,7 @@ class ClusterCore {
 
   // This coordinator leads from now on, with what is committed. Everything from before is
   // forgotten, but for what the nodes reported.
-  void lead(ClusterMap map, int64_t now_ns, Actions* actions);
+  void lead(ClusterMap map, BootTime now, Actions* actions);
   void resign() { leading_ = false; }
   // What another one has decided, for who looks at it here. REQUIRES: !leading().
   void follow(ClusterMap map);
@@ -101,14 +100,14 @@ class ClusterCore {
 
   // Every coordinator hears them, and remembers them for when it leads. `identity`: by which the
   // node knew its cluster when it connected; 0: it knew none.
-  void report(const Member& from, const NodeReport& report, int64_t now_ns, Actions* actions,
+  void report(const Member& from, const NodeReport& report, BootTime now, Actions* actions,
               uint64_t identity = 0);
   // Whether the member may be sent the map: it has reported, and is no stranger.
   bool admits(const Member& member) const;
   // It computes and cannot report meanwhile (beacon.h): what it reported last still holds.
-  void busy(const Member& from, int64_t now_ns);
+  void busy(const Member& from, BootTime now);
   // The connection to a node broke.
-  void link_lost(NodeId node, int64_t now_ns);
+  void link_lost(NodeId node, BootTime now);
   struct Peers {
     std::vector<NodeId> voters = {};    // of the coordinators
     std::vector<NodeId> gateways = {};  // that are connected, and run in processes of their own
@@ -117,73 +116,72 @@ class ClusterCore {
   };
   void know_peers(Peers peers) { peers_ = std::move(peers); }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
-  void receive(const Message& message, int64_t now_ns, Actions* actions);
-  void decided(int64_t now_ns, Actions* actions);
-  void tick(int64_t now_ns, Actions* actions);
+  void receive(const Message& message, BootTime now, Actions* actions);
+  void decided(BootTime now, Actions* actions);
+  void tick(BootTime now, Actions* actions);
 
   // --- for operators. REQUIRES: leading(). A refusal says why. What is not refused is proposed at
   // once: while another proposal is on its way, they are kUnavailable. ---
   // Let `to` (0: any other) be the shard's primary: in order, if the present one can.
-  Status hand_over(ShardId shard, NodeId to, int64_t now_ns, Actions* actions);
+  Status hand_over(ShardId shard, NodeId to, BootTime now, Actions* actions);
   // A new view without asking the present primary.
-  Status fail_over(ShardId shard, NodeId to, int64_t now_ns, Actions* actions);
+  Status fail_over(ShardId shard, NodeId to, BootTime now, Actions* actions);
   // The same if the shard's active epoch is still the expected one; else kStale, and nothing is
   // done. So one who has looked decides by what he saw, and of several the first.
-  Status compare_and_set(ShardId shard, Epoch expected, NodeId to, int64_t now_ns,
-                         Actions* actions);
+  Status compare_and_set(ShardId shard, Epoch expected, NodeId to, BootTime now, Actions* actions);
   // Whether the cluster goes on without that node, with the loss of no write quorum; ok: yes.
-  Status can_stop(NodeId node, int64_t now_ns) const;
+  Status can_stop(NodeId node, BootTime now) const;
   // While draining, a node is nobody's primary as far as that can be, and gets no new copies.
-  Status drain(NodeId node, bool on, int64_t now_ns, Actions* actions);
+  Status drain(NodeId node, bool on, BootTime now, Actions* actions);
   // Takes a node that is gone for good out of the map. It must have no copies; if it reports again,
   // it is a new node, unless it is retired.
-  Status forget(NodeId node, int64_t now_ns, Actions* actions);
+  Status forget(NodeId node, BootTime now, Actions* actions);
   // Of coordinators that have lost their data: goes on from the newest map that the nodes know.
   // Each of its nodes reports, or is named as gone for good. Refused where that may lose what was
   // acknowledged.
-  Status recover(const std::vector<NodeId>& gone, int64_t now_ns, Actions* actions);
+  Status recover(const std::vector<NodeId>& gone, BootTime now, Actions* actions);
   // Of shards and their slots.
-  Result<uint64_t> carry_out(const ShardOrder& order, int64_t now_ns, Actions* actions);
+  Result<uint64_t> carry_out(const ShardOrder& order, BootTime now, Actions* actions);
 
   const ClusterMap& map() const { return map_; }
   const ClusterMoves& moves() const { return moves_; }
   const Balancer& balancer() const { return balancer_; }
   // What does not go on, and why; empty: everything does. For operators.
   const std::string& waits_for() const { return waits_for_; }
-  std::vector<Problem> problems(int64_t now_ns) const;
+  std::vector<Problem> problems(BootTime now) const;
   // Further problems, which only an operator's decision can end.
-  void tell_of_strangers(int64_t now_ns, std::vector<Problem>* found) const;
-  void tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* found) const;
+  void tell_of_strangers(BootTime now, std::vector<Problem>* found) const;
+  void tell_of_lost_shards(BootTime now, std::vector<Problem>* found) const;
   // Null: it has not reported.
   const NodeReport* last_report(NodeId node) const;
   // Since when it was not heard from; negative: never.
-  int64_t silent_ns(NodeId node, int64_t now_ns) const;
+  Duration silence(NodeId node, BootTime now) const;
   // Of those who report lately, how many say that they do not reach the node; and one more if this
   // coordinator does not hear it.
-  int64_t failure_reports(NodeId node, int64_t now_ns) const;
+  int64_t failure_reports(NodeId node, BootTime now) const;
 
  private:
   struct Node {
     Member member;
     NodeReport report;
-    int64_t heard_ns = 0;
-    int64_t lost_ns = 0;  // the connection broke then; 0: it did not since the last report
+    BootTime heard_at = {};
+    BootTime lost_at = {};  // the connection broke then; 0: it did not since the last report
     uint64_t identity = 0;
-    // When its last reports arrived, newest first. Unlike `heard_ns`, nothing else moves these.
-    std::array<int64_t, 5> reported_ns = {};
+    // When its last reports arrived, newest first. Unlike `heard_at`, nothing else moves these.
+    std::array<BootTime, 5> reported_at = {};
   };
   struct Shard {
     std::unique_ptr<ViewChange> change;
-    int64_t since_ns = 0;           // of the last activation
-    std::deque<int64_t> changes;    // when view changes began, of the last minute
-    int64_t accepted_ns = 0;        // the primary took writes, as far as is known
-    int64_t handover_asked_ns = 0;  // of the primary; 0: not
-    Member handover_to;             // the last that was to take over
-    std::vector<Member> next;       // members after it; empty: the same as before
-    Member learner;                 // that is watched, and what there was when that began:
+    BootTime since = {};              // of the last activation
+    std::deque<BootTime> changes;     // when view changes began, of the last minute
+    BootTime accepted_at = {};        // the primary took writes, as far as is known
+    BootTime handover_asked_at = {};  // of the primary; 0: not
+    Member handover_to;               // the last that was to take over
+    std::vector<Member> next;         // members after it; empty: the same as before
+    Member learner;                   // that is watched, and what there was when that began:
     Seq learner_needs = 0;
     Member wished;  // by an operator, to lead, until then:
-    int64_t wished_until_ns = 0;
+    BootTime wished_until = {};
     Probation better;  // of a member that ranks before the primary
   };
 
@@ -193,10 +191,10 @@ class ClusterCore {
     std::string gateway_text;  // a gateway's doubt is shown even between its reports of it
   };
 
-  void passed(int64_t now_ns);
-  bool alive(NodeId node, int64_t within_ns) const;
+  void passed(BootTime now);
+  bool alive(NodeId node, Duration within) const;
   bool fresh(const Member& member) const;
-  int64_t missed_by(NodeId node, int64_t now_ns) const;
+  int64_t missed_by(NodeId node, BootTime now) const;
   bool gone(NodeId node) const;
   const ReplicaReport* replica_report(const Member& member, ShardId shard) const;
   // Why the shard needs another primary; empty: it does not.
@@ -239,11 +237,11 @@ class ClusterCore {
   bool is_cut(NodeId one, NodeId other) const;
   // Why that copy could not help to commit a write now; empty: it could.
   std::string fault_of(const ClusterShard& shard, const Member& member) const;
-  uint32_t copies_without(const ClusterShard& shard, NodeId node, int64_t now_ns) const;
-  std::vector<Problem> doubts(int64_t now_ns) const;
-  std::vector<Problem> gateway_doubts(int64_t now_ns) const;
+  uint32_t copies_without(const ClusterShard& shard, NodeId node, BootTime now) const;
+  std::vector<Problem> doubts(BootTime now) const;
+  std::vector<Problem> gateway_doubts(BootTime now) const;
   void watch();
-  void add_lasting_doubts(int64_t now_ns, std::vector<Problem>* found) const;
+  void add_lasting_doubts(BootTime now, std::vector<Problem>* found) const;
   // cluster_copies.cc
   bool change_members(const ClusterShard& shard, Shard& state, Actions* actions);
   bool has_caught_up(const ClusterShard& shard, Shard& state) const;
@@ -279,8 +277,8 @@ class ClusterCore {
   const Ranks& ranks_;
   Balancer balancer_;
   bool leading_ = false;
-  int64_t now_ = 0;
-  int64_t led_since_ns_ = 0;
+  BootTime now_;
+  BootTime led_since_;
   ClusterMap map_;       // committed
   ClusterMap wished_;    // what the next proposal is
   ClusterMap proposed_;  // on its way
@@ -292,17 +290,17 @@ class ClusterCore {
   std::vector<ShardId> wants_decision_;  // whose are in wished_
   std::map<ShardId, Shard> shards_;
   std::map<NodeId, Node> nodes_;
-  int64_t watched_ns_ = 0;
+  BootTime watched_at_;
   std::map<ShardId, std::deque<Seq>> committed_;  // at the last few looks, the oldest first
   std::map<std::string, Doubt> doubts_;           // by the names of their problems
   ClusterMoves moves_;
   CopiesPlanner copies_{ClusterMap{}};  // of map_
-  int64_t copies_planned_ns_ = 0;
+  BootTime copies_planned_at_;
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
   Peers peers_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
-  int64_t asked_ns_ = 0;
+  BootTime asked_at_;
   bool recovering_ = false;  // what is proposed was made from it
 };
 

@@ -11,11 +11,11 @@ namespace holdfast {
 namespace {
 
 // A shard that refused a move of its own accord is not asked at once again.
-constexpr int64_t kRestNs = 10'000'000'000;
+constexpr Duration kRestTime = 10s;
 // What looks the same for so long does not go on.
-constexpr int64_t kStuckNs = 10'000'000'000;
+constexpr Duration kStuckTime = 10s;
 // All shards are looked through, for the next moves and for what does not go on.
-constexpr int64_t kPlanNs = 50'000'000;
+constexpr Duration kPlanTime = 50ms;
 
 void give(ClusterMap* map, const SlotSet& slots, ShardId to) {
   for (ClusterShard& shard : map->shards) {
@@ -69,12 +69,12 @@ const ShardLoad* ClusterMoves::told(const ClusterMap& map, ShardId id) const {
   return found->second.epoch == shard->record.active.epoch ? &found->second : nullptr;
 }
 
-std::string ClusterMoves::follow(ClusterMap* map, int64_t now_ns) {
+std::string ClusterMoves::follow(ClusterMap* map, BootTime now) {
   if (!std::exchange(changed_, false)) return {};
   for (const auto& [id, load] : loads_) {
     if (told(*map, id) != nullptr) learn(map, load);
   }
-  for (Move& move : map->moves) end(map, &move, now_ns);
+  for (Move& move : map->moves) end(map, &move, now);
   std::erase_if(map->moves, [&](const Move& move) {
     const ShardLoad* from = told(*map, move.from);
     const bool ended = move.state == Move::kTaken || move.state == Move::kRefused;
@@ -128,14 +128,14 @@ void ClusterMoves::learn(ClusterMap* map, const ShardLoad& load) {
 }
 
 // Notes how a move has ended, if it has.
-void ClusterMoves::end(ClusterMap* map, Move* move, int64_t now_ns) {
+void ClusterMoves::end(ClusterMap* map, Move* move, BootTime now) {
   if (move->state == Move::kTaken || move->state == Move::kRefused) return;
   const ShardLoad* to = told(*map, move->to);
   if (to != nullptr && to->holdings.last_move >= move->id) {
     // If another one has ended there since, the map is behind: correct() sees who has the slots.
     const bool taken = to->holdings.last_move == move->id && to->holdings.last_taken;
     if (taken) give(map, slot_set({move->slots}), move->to);
-    if (!taken && move->state == Move::kOpen) rest_until_ns_[move->to] = now_ns + kRestNs;
+    if (!taken && move->state == Move::kOpen) rest_until_[move->to] = now + kRestTime;
     move->state = taken ? Move::kTaken : Move::kRefused;
     return say(of_move(move->id) + " is " + std::string(move_state_name(move->state)));
   }
@@ -189,7 +189,7 @@ std::string ClusterMoves::busy(const ClusterMap& map, const ClusterShard& shard)
   if (const MovePart& part = says->holdings.part; part.role != MovePart::kNone) {
     return name + " is in " + of_move(part.move) + " still";
   }
-  return rest_until_ns_.contains(shard.id) ? name + " has refused the last move" : std::string();
+  return rest_until_.contains(shard.id) ? name + " has refused the last move" : std::string();
 }
 
 std::set<ShardId> ClusterMoves::busy_shards(const ClusterMap& map) const {
@@ -200,10 +200,10 @@ std::set<ShardId> ClusterMoves::busy_shards(const ClusterMap& map) const {
   return all;
 }
 
-std::string ClusterMoves::begin_moves(ClusterMap* map, const Balancing& balancing, int64_t now_ns) {
-  if (now_ns - planned_ns_ < kPlanNs) return {};
-  planned_ns_ = now_ns;
-  std::erase_if(rest_until_ns_, [now_ns](const auto& rest) { return rest.second <= now_ns; });
+std::string ClusterMoves::begin_moves(ClusterMap* map, const Balancing& balancing, BootTime now) {
+  if (now - planned_at_ < kPlanTime) return {};
+  planned_at_ = now;
+  std::erase_if(rest_until_, [now](const auto& rest) { return rest.second <= now; });
   const bool wanted = map->balances || !map->goals.empty() || lacks_slots(*map) ||
                       std::ranges::any_of(map->shards, &ClusterShard::leaves);
   std::vector<Move> moves;
@@ -215,7 +215,7 @@ std::string ClusterMoves::begin_moves(ClusterMap* map, const Balancing& balancin
         of_shard(move.to));
     map->moves.push_back(move);
   }
-  watch(*map, now_ns);
+  watch(*map, now);
   return std::exchange(why_, {});
 }
 
@@ -281,21 +281,21 @@ std::vector<SlotWork> ClusterMoves::look(const ClusterMap& map) const {
 }
 
 // A goal may wait for long for moves of others: it does not go on if there are none.
-void ClusterMoves::watch(const ClusterMap& map, int64_t now_ns) {
-  if (now_ns - watched_ns_ < kPlanNs) return;
-  watched_ns_ = now_ns;
+void ClusterMoves::watch(const ClusterMap& map, BootTime now) {
+  if (now - watched_at_ < kPlanTime) return;
+  watched_at_ = now;
   waits_for_.clear();
   std::map<std::pair<uint64_t, ShardId>, Seen> seen;
   for (SlotWork& work : look(map)) {
     const std::pair<uint64_t, ShardId> key{work.number, work.number == 0 ? work.from : 0};
     const auto last = seen_.find(key);
     const bool same = last != seen_.end() && last->second.work == work;
-    const int64_t since_ns = same ? last->second.since_ns : now_ns;
-    const int64_t first_ns = last != seen_.end() ? last->second.first_ns : now_ns;
-    const auto ms = static_cast<uint64_t>(now_ns - first_ns) / 1'000'000;
+    const BootTime since = same ? last->second.since : now;
+    const BootTime first_time = last != seen_.end() ? last->second.first_time : now;
+    const auto ms = static_cast<uint64_t>((now - first_time) / 1ms);
     const uint64_t rate = ms == 0 ? 0 : work.keys_moved * 1000 / ms;
     const bool moves = map.move(work.number) != nullptr;
-    if (now_ns - since_ns >= kStuckNs && (moves || map.moves.empty())) {
+    if (now - since >= kStuckTime && (moves || map.moves.empty())) {
       std::string why = work.number == 0
                             ? of_shard(work.from) + " does not get rid of its slots"
                             : "slots do not go to " + of_shard(work.to) + " (SHARD MOVES, " +
@@ -303,7 +303,7 @@ void ClusterMoves::watch(const ClusterMap& map, int64_t now_ns) {
       if (!work.waits_for.empty()) why += ": " + work.waits_for;
       add_reason(&waits_for_, why);
     }
-    seen.insert({key, {std::move(work), since_ns, first_ns, rate}});
+    seen.insert({key, {std::move(work), since, first_time, rate}});
   }
   seen_ = std::move(seen);
 }

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "coord/planner.h"
 #include "replica/cluster_map.h"
 #include "replica/consensus/message.h"
@@ -38,11 +39,11 @@ class ClusterMoves {
   // Both return what they changed, for the history; empty: nothing. The first has nothing to do
   // unless what a shard has, or the map, has changed since; the second does something now and then
   // only, however often it is called.
-  std::string follow(ClusterMap* map, int64_t now_ns);
-  std::string begin_moves(ClusterMap* map, const Balancing& balancing, int64_t now_ns);
+  std::string follow(ClusterMap* map, BootTime now);
+  std::string begin_moves(ClusterMap* map, const Balancing& balancing, BootTime now);
   // Notes what goes on and how fast; now and then only, likewise. begin_moves() does it, too: this
   // is for who decides nothing.
-  void watch(const ClusterMap& map, int64_t now_ns);
+  void watch(const ClusterMap& map, BootTime now);
 
   // What has not gone on for a while, and why; empty: all does.
   const std::string& waits_for() const { return waits_for_; }
@@ -51,8 +52,8 @@ class ClusterMoves {
  private:
   struct Seen {
     SlotWork work;
-    int64_t since_ns = 0;  // it looks like this
-    int64_t first_ns = 0;
+    BootTime since = {};  // it looks like this
+    BootTime first_time = {};
     uint64_t keys_per_second = 0;
   };
 
@@ -61,7 +62,7 @@ class ClusterMoves {
   std::set<ShardId> busy_shards(const ClusterMap& map) const;
   void say(const std::string& what);
   void learn(ClusterMap* map, const ShardLoad& load);
-  void end(ClusterMap* map, Move* move, int64_t now_ns);
+  void end(ClusterMap* map, Move* move, BootTime now);
   void correct(ClusterMap* map, const ShardLoad& load);
   std::vector<SlotWork> look(const ClusterMap& map) const;
   SlotWork work(const ClusterMap& map, const Move& move) const;
@@ -69,8 +70,8 @@ class ClusterMoves {
 
   std::map<ShardId, ShardLoad> loads_;
   bool changed_ = false;
-  std::map<ShardId, int64_t> rest_until_ns_;  // of shards that refused a move
-  int64_t planned_ns_ = 0, watched_ns_ = 0;
+  std::map<ShardId, BootTime> rest_until_;  // of shards that refused a move
+  BootTime planned_at_, watched_at_;
   std::map<std::pair<uint64_t, ShardId>, Seen> seen_;
   std::string waits_for_;
   std::string why_;

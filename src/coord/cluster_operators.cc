@@ -26,8 +26,8 @@ Result<Member> ClusterCore::successor(const ClusterShard& shard, NodeId to) cons
   return member;
 }
 
-Status ClusterCore::hand_over(ShardId id, NodeId to, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Status ClusterCore::hand_over(ShardId id, NodeId to, BootTime now, Actions* actions) {
+  passed(now);
   const Result<ClusterShard> shard = idle_shard(id);
   if (!shard.ok()) return shard.status();
   const Result<Member> target = successor(shard.value(), to);
@@ -42,21 +42,21 @@ void ClusterCore::ask_handover(const ClusterShard& shard, const Member& to,
                                std::vector<Member> next, Actions* actions) {
   const View& view = shard.record.active;
   ClusterCore::Shard& state = shards_[shard.id];
-  state.handover_asked_ns = now_;
+  state.handover_asked_at = now_;
   state.handover_to = to;
   state.next = std::move(next);
   actions->emplace_back(
       Send{{shard.id, view.epoch, kCoordinatorMember, view.primary, HandOverTo{to}}});
 }
 
-Status ClusterCore::fail_over(ShardId id, NodeId to, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Status ClusterCore::fail_over(ShardId id, NodeId to, BootTime now, Actions* actions) {
+  passed(now);
   return change_view(id, to, "an operator asked for it", actions);
 }
 
-Status ClusterCore::compare_and_set(ShardId id, Epoch expected, NodeId to, int64_t now_ns,
+Status ClusterCore::compare_and_set(ShardId id, Epoch expected, NodeId to, BootTime now,
                                     Actions* actions) {
-  passed(now_ns);
+  passed(now);
   const ClusterShard* shard = map_.shard(id);
   if (shard == nullptr) return Status::not_found("no such shard");
   const View& active = shard->record.active;
@@ -82,16 +82,16 @@ Status ClusterCore::change_view(ShardId id, NodeId to, const std::string& why, A
   const Result<Member> target = successor(shard.value(), to);
   if (!target.ok()) return target.status();
   if (Status status = may_propose(); !status.ok()) return status;
-  constexpr int64_t kWishedNs = 10'000'000'000;
+  constexpr Duration kWishedTime = 10s;
   ClusterCore::Shard& state = shards_[id];
   state.wished = target.value();
-  state.wished_until_ns = now_ + kWishedNs;
+  state.wished_until = now_ + kWishedTime;
   begin(shard.value(), state, next_members(shard.value()), target.value(), why, actions);
   propose(actions);
   return {};
 }
 
-Status ClusterCore::can_stop(NodeId node, int64_t now_ns) const {
+Status ClusterCore::can_stop(NodeId node, BootTime now) const {
   if (map_.node(node) == nullptr) return Status::not_found("no such node");
   for (const ClusterShard& shard : map_.shards) {
     const View& view = shard.record.active;
@@ -101,7 +101,7 @@ Status ClusterCore::can_stop(NodeId node, int64_t now_ns) const {
     if (!shards_.at(shard.id).change->idle()) {
       return Status::unavailable(of_shard(shard.id) + " changes its view");
     }
-    const uint32_t others = copies_without(shard, node, now_ns);
+    const uint32_t others = copies_without(shard, node, now);
     if (others < view.write_quorum) {
       return Status::unavailable(of_shard(shard.id) + " would have " + std::to_string(others) +
                                  " of the " + std::to_string(view.write_quorum) +
@@ -111,8 +111,8 @@ Status ClusterCore::can_stop(NodeId node, int64_t now_ns) const {
   return {};
 }
 
-Status ClusterCore::drain(NodeId node, bool on, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Status ClusterCore::drain(NodeId node, bool on, BootTime now, Actions* actions) {
+  passed(now);
   NodeRecord* known = wished_.node(node);
   if (known == nullptr) return Status::not_found("no such node");
   if (known->state == NodeState::kLeaving) {
@@ -125,10 +125,10 @@ Status ClusterCore::drain(NodeId node, bool on, int64_t now_ns, Actions* actions
   return {};
 }
 
-Status ClusterCore::forget(NodeId node, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Status ClusterCore::forget(NodeId node, BootTime now, Actions* actions) {
+  passed(now);
   if (wished_.node(node) == nullptr) return Status::not_found("no such node");
-  if (alive(node, options_.down_ns)) {
+  if (alive(node, options_.down_time)) {
     return Status::unavailable("the node is running, or was a moment ago: stop it first");
   }
   if (Status status = may_propose(); !status.ok()) return status;
@@ -174,13 +174,13 @@ Status ClusterCore::may_finish_upgrade() const {
                              " has an older version: upgrade or stop it first");
 }
 
-Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, BootTime now, Actions* actions) {
+  passed(now);
   if (Status status = may_propose(); !status.ok()) return status;
   Places places{able_nodes(), options_.replicas, options_.coordinators, peers_.voters, {}};
   for (const auto& [id, format] : peers_.readable) places.connected.insert(id);
   for (const auto& [id, heard] : nodes_) {
-    if (alive(id, options_.down_ns)) places.connected.insert(id);
+    if (alive(id, options_.down_time)) places.connected.insert(id);
   }
   ClusterMap next = wished_;
   std::string why;
@@ -208,11 +208,11 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
 
 // --- what is wrong ---
 
-std::vector<Problem> ClusterCore::problems(int64_t now_ns) const {
+std::vector<Problem> ClusterCore::problems(BootTime now) const {
   std::vector<Problem> found;
   if (!waits_for_.empty()) found.push_back({"waits", "the cluster waits: " + waits_for_});
   if (map_.shards.empty()) found.push_back({"no slots", "no slots are served yet"});
-  const auto down = [&](NodeId node) { return silent_ns(node, now_ns) >= options_.down_ns; };
+  const auto down = [&](NodeId node) { return silence(node, now) >= options_.down_time; };
   for (const NodeRecord& node : map_.nodes) {
     if (!down(node.id)) continue;
     found.push_back({of_node(node.id), of_node(node.id) + " (" + node.resp_address + ") is down"});
@@ -246,7 +246,7 @@ std::vector<Problem> ClusterCore::problems(int64_t now_ns) const {
       found.push_back({copy, copy + " " + std::string(wrong)});
     }
   }
-  add_lasting_doubts(now_ns, &found);
+  add_lasting_doubts(now, &found);
   return found;
 }
 

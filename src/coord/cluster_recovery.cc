@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kAskNs = 1'000'000'000;
+constexpr Duration kAskInterval = 1s;
 // More revisions, or epochs of a shard, than anybody can have given out without a node's knowledge.
 constexpr uint64_t kUnseen = 1 << 20;
 
@@ -25,7 +25,7 @@ uint64_t ClusterCore::newest_reported() const {
 }
 
 bool ClusterCore::reports(NodeId node) const {
-  return nodes_.contains(node) && alive(node, options_.suspect_ns);
+  return nodes_.contains(node) && alive(node, options_.suspect_after);
 }
 
 // Whatever is decided then could take the place of what the nodes know.
@@ -54,14 +54,14 @@ void ClusterCore::ask_for_maps(Actions* actions) {
                              : ": the node is of another cluster, and must be stopped; or the "
                                "coordinators were started with an old copy of their data. See "
                                "docs/RECOVERY.md, \"Coordinators that are lost\""));
-  if (told_.revision >= newest || now_ - asked_ns_ < kAskNs) return;
-  asked_ns_ = now_;
+  if (told_.revision >= newest || now_ - asked_at_ < kAskInterval) return;
+  asked_at_ = now_;
   const MapIs question{0, std::make_shared<const std::string>()};
   actions->emplace_back(Send{{0, 0, kCoordinatorMember, {knows->first, 0}, question}});
 }
 
-Status ClusterCore::recover(const std::vector<NodeId>& gone, int64_t now_ns, Actions* actions) {
-  passed(now_ns);
+Status ClusterCore::recover(const std::vector<NodeId>& gone, BootTime now, Actions* actions) {
+  passed(now);
   if (!map_.shards.empty()) {
     return Status::invalid(
         "these coordinators have a cluster, which this would replace: only coordinators that were "
@@ -157,7 +157,7 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
 }
 
 // A member is missing if its node is down, or has come back with another store or without its copy.
-void ClusterCore::tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* found) const {
+void ClusterCore::tell_of_lost_shards(BootTime now, std::vector<Problem>* found) const {
   for (const ClusterShard& shard : map_.shards) {
     const View& view = shard.record.active;
     std::string missing, running;
@@ -167,7 +167,7 @@ void ClusterCore::tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* foun
       const bool same = node != nullptr && node->store == member.store;
       const ReplicaReport* copy = replica_report(member, shard.id);
       const bool emptied = copy != nullptr && copy->damaged && copy->last == 0;
-      if (same && !emptied && silent_ns(member.node, now_ns) < options_.down_ns) continue;
+      if (same && !emptied && silence(member.node, now) < options_.down_time) continue;
       missing += " " + std::to_string(member.node);
       if (emptied) running += " " + std::to_string(member.node);
       --left;

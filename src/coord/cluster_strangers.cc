@@ -68,9 +68,9 @@ Result<uint64_t> ClusterCore::identity_of_nodes() const {
   return first == nullptr ? uint64_t{0} : first->identity;
 }
 
-void ClusterCore::tell_of_strangers(int64_t now_ns, std::vector<Problem>* found) const {
+void ClusterCore::tell_of_strangers(BootTime now, std::vector<Problem>* found) const {
   for (const auto& [id, node] : strangers_) {
-    if (now_ns - node.heard_ns >= options_.down_ns) continue;
+    if (now - node.heard_at >= options_.down_time) continue;
     const NodeId owner = other_owner(map_, node.member);
     const std::string advice = owner == 0 ? "Check its data.dir and its cluster.coordinators"
                                           : "They are those of " + of_node(owner) +
@@ -82,7 +82,7 @@ void ClusterCore::tell_of_strangers(int64_t now_ns, std::vector<Problem>* found)
   }
   for (const auto& [id, node] : nodes_) {
     const std::string& address = node.report.resp_address;
-    if (now_ns - node.heard_ns >= options_.down_ns || map_.node(id) != nullptr) continue;
+    if (now - node.heard_at >= options_.down_time || map_.node(id) != nullptr) continue;
     if (!options_.is_retired(id, address)) continue;
     found->push_back({"retired " + of_node(id),
                       of_node(id) + " (" + address + ") has been replaced, but is running again"});

@@ -11,7 +11,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLookNs = 200'000'000;
+constexpr Duration kLookTime = 200ms;
 // A doubt is a problem after so many looks. A gateway reports even a single failure for a second.
 constexpr int kLastingLooks = 7;
 // A gateway that keeps trying to connect reports nothing for up to so many looks between attempts.
@@ -50,11 +50,11 @@ std::string ClusterCore::fault_of(const ClusterShard& shard, const Member& membe
 }
 
 // If the node leads the shard, any of the others may be the next primary, and must reach the rest.
-uint32_t ClusterCore::copies_without(const ClusterShard& shard, NodeId node, int64_t now_ns) const {
+uint32_t ClusterCore::copies_without(const ClusterShard& shard, NodeId node, BootTime now) const {
   const View& view = shard.record.active;
   std::vector<NodeId> good;
   for (const Member& member : view.members) {
-    const bool reports = silent_ns(member.node, now_ns) < options_.suspect_ns;
+    const bool reports = silence(member.node, now) < options_.suspect_after;
     if (member.node != node && reports && fault_of(shard, member).empty()) {
       good.push_back(member.node);
     }
@@ -70,8 +70,8 @@ uint32_t ClusterCore::copies_without(const ClusterShard& shard, NodeId node, int
 
 // Doubts of nodes that are down have no text, as that is told already. They still grow older, so a
 // node that comes back remains a problem until its copies have caught up.
-std::vector<Problem> ClusterCore::doubts(int64_t now_ns) const {
-  const auto up = [&](NodeId node) { return silent_ns(node, now_ns) < options_.down_ns; };
+std::vector<Problem> ClusterCore::doubts(BootTime now) const {
+  const auto up = [&](NodeId node) { return silence(node, now) < options_.down_time; };
   std::vector<Problem> found;
   for (const ClusterShard& shard : map_.shards) {
     const View& view = shard.record.active;
@@ -93,13 +93,13 @@ std::vector<Problem> ClusterCore::doubts(int64_t now_ns) const {
   return found;
 }
 
-std::vector<Problem> ClusterCore::gateway_doubts(int64_t now_ns) const {
+std::vector<Problem> ClusterCore::gateway_doubts(BootTime now) const {
   std::vector<Problem> found;
   for (const auto& [id, heard] : nodes_) {
     for (const NodeId other : heard.report.suspects) {
       const NodeRecord* node = map_.node(other);
-      if (node == nullptr || now_ns - heard.heard_ns >= options_.down_ns) continue;
-      if (silent_ns(other, now_ns) >= options_.down_ns) continue;
+      if (node == nullptr || now - heard.heard_at >= options_.down_time) continue;
+      if (silence(other, now) >= options_.down_time) continue;
       const std::string link =
           "the gateway of " + of_node(id) + " gets no answer from " + of_node(other);
       found.push_back({link, link + " (" + node->resp_address + "): check the network"});
@@ -110,8 +110,8 @@ std::vector<Problem> ClusterCore::gateway_doubts(int64_t now_ns) const {
 
 // Looks are counted instead of time, so that nothing has lasted just because this process slept.
 void ClusterCore::watch() {
-  if (now_ - watched_ns_ < kLookNs) return;
-  watched_ns_ = now_;
+  if (now_ - watched_at_ < kLookTime) return;
+  watched_at_ = now_;
   std::erase_if(committed_, [this](const auto& each) { return map_.shard(each.first) == nullptr; });
   for (const ClusterShard& shard : map_.shards) {
     Seq newest = 0;
@@ -136,8 +136,8 @@ void ClusterCore::watch() {
   }
 }
 
-void ClusterCore::add_lasting_doubts(int64_t now_ns, std::vector<Problem>* found) const {
-  for (Problem& doubt : doubts(now_ns)) {
+void ClusterCore::add_lasting_doubts(BootTime now, std::vector<Problem>* found) const {
+  for (Problem& doubt : doubts(now)) {
     const auto known = doubts_.find(doubt.name);
     if (doubt.text.empty() || known == doubts_.end() || known->second.looks < kLastingLooks)
       continue;

@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kTickMs = 10;
+constexpr Duration kTick = 10ms;
 constexpr DbId kDb = 0;
 constexpr std::string_view kMapKey = "map";
 constexpr std::string_view kIdentityKey = "identity";
@@ -42,9 +42,9 @@ bool Coordinator::keeps(Keyspace& keyspace) {
 }
 
 void Coordinator::tick_later() {
-  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+  reactor_.run_after(kTick, lifetime_.guard([this] {
     ClusterCore::Actions actions;
-    core_.tick(now_ns(), &actions);
+    core_.tick(now(), &actions);
     act(actions);
     tick_later();
   }));
@@ -73,7 +73,7 @@ void Coordinator::look_at_group() {
     ClusterMap map = stored_map();
     log_info("this coordinator leads the cluster", {{"revision", map.revision}});
     ClusterCore::Actions actions;
-    core_.lead(std::move(map), now_ns(), &actions);
+    core_.lead(std::move(map), now(), &actions);
     act(actions);
   }
   if (!core_.leading()) follow();
@@ -85,7 +85,7 @@ void Coordinator::look_at_group() {
   while (logged_ != 0 && (shard_.commit_seq() >= logged_ || mutant(Mutant::kActOnProposal))) {
     logged_ = 0;
     ClusterCore::Actions actions;
-    core_.decided(now_ns(), &actions);
+    core_.decided(now(), &actions);
     act(actions);
   }
 }
@@ -107,11 +107,11 @@ void Coordinator::receive(const Message& message) {
   ClusterCore::Actions actions;
   if (const auto* report = std::get_if<NodeReport>(&message.body)) {
     const NodeId node = message.from.node;
-    core_.report(message.from, *report, now_ns(), &actions, peers_.link(node)->cluster_identity());
+    core_.report(message.from, *report, now(), &actions, peers_.link(node)->cluster_identity());
     const bool lacks = report->revision < core_.map().revision;
     if (core_.leading() ? lacks : may_not_know_leader(*report)) send_map(node);
   } else {
-    core_.receive(message, now_ns(), &actions);
+    core_.receive(message, now(), &actions);
   }
   act(actions);
 }
@@ -125,7 +125,7 @@ bool Coordinator::may_not_know_leader(const NodeReport& report) const {
 
 // Gateways wait for its answers, and hear nothing of it but from here.
 void Coordinator::busy(const Member& member) {
-  core_.busy(member, now_ns());
+  core_.busy(member, now());
   if (!core_.leading()) return;
   for (const NodeId node : peers_.nodes()) {
     const NodeReport* report = core_.last_report(node);
@@ -135,7 +135,7 @@ void Coordinator::busy(const Member& member) {
 }
 
 void Coordinator::link_changed(const Member& peer, bool up) {
-  if (!up) core_.link_lost(peer.node, now_ns());
+  if (!up) core_.link_lost(peer.node, now());
   look_at_peers();
 }
 
@@ -154,9 +154,9 @@ void Coordinator::look_at_peers() {
 
 std::vector<Problem> Coordinator::problems() {
   look_at_peers();
-  std::vector<Problem> found = core_.problems(now_ns());
-  core_.tell_of_strangers(now_ns(), &found);
-  core_.tell_of_lost_shards(now_ns(), &found);
+  std::vector<Problem> found = core_.problems(now());
+  core_.tell_of_strangers(now(), &found);
+  core_.tell_of_lost_shards(now(), &found);
   return found;
 }
 

@@ -49,7 +49,7 @@ class Coordinator {
   auto run(auto method, const auto&... arguments) {
     look_at_peers();
     ClusterCore::Actions actions;
-    auto answer = (core_.*method)(arguments..., now_ns(), &actions);
+    auto answer = (core_.*method)(arguments..., now(), &actions);
     act(actions);
     return answer;
   }
@@ -59,7 +59,7 @@ class Coordinator {
   std::vector<Decision> history(size_t most) const;
 
  private:
-  int64_t now_ns() const { return reactor_.clock().boot_ns(); }
+  BootTime now() const { return reactor_.clock().boot(); }
   void busy(const Member& member);
   bool may_not_know_leader(const NodeReport& report) const;
   void tick_later();

@@ -10,7 +10,7 @@ namespace holdfast {
 namespace {
 
 // The last primary has this long to commit what it has before the other members are fenced.
-constexpr int64_t kInOrderNs = ReplicaOptions().handover_ns + 50 * ReplicaOptions::kMs;
+constexpr Duration kInOrderTime = ReplicaOptions().handover_time + 50ms;
 
 }  // namespace
 
@@ -24,18 +24,18 @@ void ViewChange::send(const Member& to, Epoch epoch, MessageBody body, Actions* 
 
 void ViewChange::decide(ShardRecord record, Step step, Actions* actions) {
   step_ = step;
-  since_ns_ = now_;
+  since_ = now_;
   deciding_ = std::move(record);
   actions->emplace_back(Decide{deciding_});
 }
 
 void ViewChange::begin(std::vector<Member> members, uint32_t write_quorum, Member preferred,
-                       int64_t now_ns, Actions* actions, bool in_order) {
+                       BootTime now, Actions* actions, bool in_order) {
   HF_ASSERT(write_quorum >= 1 && write_quorum <= members.size());
-  now_ = now_ns;
+  now_ = now;
   next_ = {std::move(members), write_quorum, preferred, in_order};
   if (step_ != Step::kIdle) return;
-  patience_ns_ = options_.give_up_ns;
+  patience_ = options_.give_up;
   failed_ = {};
   allocate(actions);
 }
@@ -53,26 +53,26 @@ void ViewChange::allocate(Actions* actions) {
 
 // `patient`: with a candidate that was at it. Only that earns more than the usual patience.
 void ViewChange::try_again(bool patient, Actions* actions) {
-  const int64_t most =
-      patient ? options_.most_patience_alive_ns : std::max(patience_ns_, options_.most_patience_ns);
-  patience_ns_ = std::min(2 * patience_ns_, most);
+  const Duration most =
+      patient ? options_.most_patience_alive : std::max(patience_, options_.most_patience);
+  patience_ = std::min(2 * patience_, most);
   next_.in_order = false;
   failed_ = record_.forming.primary;
   allocate(actions);
 }
 
 void ViewChange::send_fences(Actions* actions) {
-  sent_ns_ = now_;
+  sent_at_ = now_;
   const Member& primary = record_.active.primary;
-  const bool alone = wanted_.in_order && testimonies_.empty() && now_ - since_ns_ < kInOrderNs;
+  const bool alone = wanted_.in_order && testimonies_.empty() && now_ - since_ < kInOrderTime;
   for (const Member& member : record_.active.members) {
     if (testimonies_.contains(member) || (alone && member != primary)) continue;
     send(member, record_.allocated, Fence{}, actions);
   }
 }
 
-void ViewChange::receive(const Message& message, int64_t now_ns, Actions* actions) {
-  now_ = now_ns;
+void ViewChange::receive(const Message& message, BootTime now, Actions* actions) {
+  now_ = now;
   if (message.shard != options_.shard) return;
   if (const auto* ok = std::get_if<FenceOk>(&message.body)) {
     const bool member = record_.active.has(message.from) || mutant(Mutant::kIgnoreStore);
@@ -81,12 +81,12 @@ void ViewChange::receive(const Message& message, int64_t now_ns, Actions* action
     const bool counts =
         step_ == Step::kFencing || (decided && message.from == record_.active.primary);
     if (!counts || !member || message.epoch != record_.allocated) return;
-    const int64_t left = int64_t{ok->lease_left_us} * 1000;
+    const Duration left = ok->lease_left_us * 1us;
     const bool first = testimonies_.empty();
     testimonies_[message.from] = {*ok, now_ + left + left / ReplicaOptions::kDrift};
     if (step_ == Step::kFencing) choose(actions);
     if (step_ == Step::kFencing && first && wanted_.in_order) {
-      since_ns_ = now_;  // from now on the preferred one is waited for
+      since_ = now_;  // from now on the preferred one is waited for
       send_fences(actions);
     }
     maybe_activate(actions);
@@ -128,9 +128,8 @@ void ViewChange::choose(Actions* actions) {
   const bool hears_preferred =
       testimonies_.contains(wanted_.preferred) || !record_.active.has(wanted_.preferred);
   // Nobody waits for a shard's first view yet.
-  const int64_t wait_ns =
-      record_.active.epoch == 0 ? options_.give_up_ns / 2 : options_.preferred_ns;
-  if (!hears_preferred && now_ - since_ns_ < wait_ns) return;
+  const Duration wait = record_.active.epoch == 0 ? options_.give_up / 2 : options_.preferred_wait;
+  if (!hears_preferred && now_ - since_ < wait) return;
   ShardRecord next = record_;
   next.forming = {record_.allocated, ViewPhase::kForming, *best, wanted_.members,
                   wanted_.write_quorum};
@@ -138,10 +137,10 @@ void ViewChange::choose(Actions* actions) {
   decide(std::move(next), Step::kDecidingForm, actions);
 }
 
-void ViewChange::decided(int64_t now_ns, Actions* actions) {
-  now_ = now_ns;
+void ViewChange::decided(BootTime now, Actions* actions) {
+  now_ = now;
   record_ = deciding_;
-  since_ns_ = now_;
+  since_ = now_;
   switch (step_) {
     case Step::kAllocating:
       step_ = Step::kFencing;
@@ -149,7 +148,7 @@ void ViewChange::decided(int64_t now_ns, Actions* actions) {
       return;
     case Step::kDecidingForm:
       step_ = Step::kForming;
-      sent_ns_ = now_;
+      sent_at_ = now_;
       send(record_.forming.primary, record_.forming.epoch, Form{record_.forming}, actions);
       return;
     case Step::kActivating:
@@ -169,7 +168,7 @@ void ViewChange::maybe_activate(Actions* actions) {
   const bool lease_is_over =
       testimonies_.contains(record_.active.primary) || mutant(Mutant::kActivateUnderLease);
   for (const auto& [member, testimony] : testimonies_) {
-    if (now_ < testimony.lease_until_ns && !lease_is_over) return;
+    if (now_ < testimony.lease_until && !lease_is_over) return;
   }
   ShardRecord next = record_;
   next.active = record_.forming;
@@ -178,16 +177,15 @@ void ViewChange::maybe_activate(Actions* actions) {
   decide(std::move(next), Step::kActivating, actions);
 }
 
-void ViewChange::tick(int64_t now_ns, Actions* actions, bool candidate_alive) {
-  now_ = now_ns;
+void ViewChange::tick(BootTime now, Actions* actions, bool candidate_alive) {
+  now_ = now;
   const bool patient = step_ == Step::kForming && candidate_alive;
-  const int64_t patience =
-      patient ? patience_ns_ : std::min(patience_ns_, options_.most_patience_ns);
-  const bool again = now_ - sent_ns_ >= options_.retry_ns;
+  const Duration patience = patient ? patience_ : std::min(patience_, options_.most_patience);
+  const bool again = now_ - sent_at_ >= options_.retry_after;
   const bool other = next_.members != wanted_.members || next_.write_quorum != wanted_.write_quorum;
-  const bool late = now_ - since_ns_ >= (other ? options_.give_up_ns : patience);
+  const bool late = now_ - since_ >= (other ? options_.give_up : patience);
   if (step_ == Step::kIdle && record_.active.epoch != 0 && again) {
-    sent_ns_ = now_;
+    sent_at_ = now_;
     send(record_.active.primary, record_.active.epoch, Activate{record_.active}, actions);
   } else if (step_ == Step::kFencing) {
     choose(actions);
@@ -203,7 +201,7 @@ void ViewChange::tick(int64_t now_ns, Actions* actions, bool candidate_alive) {
     if (late) {
       try_again(patient, actions);
     } else if (again && !ready_) {
-      sent_ns_ = now_;
+      sent_at_ = now_;
       send(record_.forming.primary, record_.forming.epoch, Form{record_.forming}, actions);
     }
   }

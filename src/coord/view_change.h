@@ -24,6 +24,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/clock.h"
 #include "replica/cluster_map.h"
 #include "replica/consensus/replica_core.h"
 
@@ -33,15 +34,15 @@ class ViewChange {
  public:
   struct Options {
     ShardId shard = 0;
-    int64_t retry_ns = 30'000'000;  // fences and forms are sent anew
+    Duration retry_after = 30ms;  // fences and forms are sent anew
     // Testimonies enough, but not the preferred one's: it is waited for so long.
-    int64_t preferred_ns = 30'000'000;
+    Duration preferred_wait = 30ms;
     // A candidate that is not ready, or too few testimonies: another try, which may take twice as
     // long: the members it needs may have to be sent everything first.
-    int64_t give_up_ns = 1'000'000'000;
-    int64_t most_patience_ns = 64'000'000'000;
+    Duration give_up = 1s;
+    Duration most_patience = 64s;
     // The same for a candidate that is at it.
-    int64_t most_patience_alive_ns = 24 * 3600'000'000'000;
+    Duration most_patience_alive = 24h;
   };
   // Make the record this one; then call decided().
   struct Decide {
@@ -56,12 +57,12 @@ class ViewChange {
   // of the new view; its candidate is taken from both the old and the new members. `preferred`:
   // leads if its log is as far as the furthest. `in_order`: the last primary is well, and is fenced
   // before the others, so that it can commit what it has.
-  void begin(std::vector<Member> members, uint32_t write_quorum, Member preferred, int64_t now_ns,
+  void begin(std::vector<Member> members, uint32_t write_quorum, Member preferred, BootTime now,
              Actions* actions, bool in_order = false);
-  void receive(const Message& message, int64_t now_ns, Actions* actions);
-  void decided(int64_t now_ns, Actions* actions);
+  void receive(const Message& message, BootTime now, Actions* actions);
+  void decided(BootTime now, Actions* actions);
   // `candidate_alive`: that of the view that is being formed says that it forms it.
-  void tick(int64_t now_ns, Actions* actions, bool candidate_alive = false);
+  void tick(BootTime now, Actions* actions, bool candidate_alive = false);
 
   // The member has reported that commit. Until it testifies, nobody with a shorter log is chosen,
   // because then one of the others has forgotten what it acknowledged.
@@ -82,7 +83,7 @@ class ViewChange {
   };
   struct Testimony {
     FenceOk ok;
-    int64_t lease_until_ns;
+    BootTime lease_until;
   };
 
   void decide(ShardRecord record, Step step, Actions* actions);
@@ -97,10 +98,10 @@ class ViewChange {
   ShardRecord record_;
   ShardRecord deciding_;
   Step step_ = Step::kIdle;
-  int64_t now_ = 0;
-  int64_t since_ns_ = 0;
-  int64_t patience_ns_ = 0;
-  int64_t sent_ns_ = 0;
+  BootTime now_;
+  BootTime since_;
+  Duration patience_ = 0s;
+  BootTime sent_at_;
   Wanted wanted_;  // by the present try
   Wanted next_;
   Member failed_;  // candidate of the last try; another one that is as far is better

@@ -33,6 +33,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/problem.h"
 #include "base/status.h"
 #include "base/store_format.h"
@@ -178,9 +179,9 @@ class EngineMonitor {
 
 // How the device of a store is doing. It is cheap to ask for.
 struct DeviceState {
-  // When it last completed a write of any shard, by Clock::boot_ns(); 0 if that is not known. A
+  // When it last completed a write of any shard, by Clock::boot(); 0 if that is not known. A
   // write that waits behind others has not stalled.
-  int64_t last_write_ns = 0;
+  BootTime last_write_at = {};
   bool out_of_space = false;     // Nothing should be added, while deleting goes on.
   bool waits_for_space = false;  // Even the reserve is used up, so checkpoints wait.
   bool removed = false;          // The files are gone: what is written outlives no restart.

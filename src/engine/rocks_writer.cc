@@ -10,14 +10,10 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kFlushIntervalNs = 1'000'000'000;  // durability: interval
+constexpr Duration kFlushInterval = 1s;  // durability: interval
 
 // The reactor's clock belongs to its thread.
-int64_t now_ns() {
-  return std::chrono::duration_cast<std::chrono::nanoseconds>(
-             std::chrono::steady_clock::now().time_since_epoch())
-      .count();
-}
+MonoTime now() { return RealClock().mono(); }
 
 }  // namespace
 
@@ -81,8 +77,7 @@ bool RocksWriter::wait_for_jobs(std::vector<Job>* jobs) {
   std::unique_lock lock(mutex_);
   const auto ready = [this] { return closing_ || !waiting_.empty(); };
   if (unflushed_) {
-    wake_.wait_for(lock, std::chrono::nanoseconds(std::max<int64_t>(flush_due_ns_ - now_ns(), 0)),
-                   ready);
+    wake_.wait_for(lock, flush_due_ - now(), ready);
   } else {
     wake_.wait(lock, ready);
   }
@@ -138,9 +133,9 @@ Status RocksWriter::write(rocksdb::WriteBatch* batch, bool sync) {
   if (batch->Count() == 0 && !sync) return {};
   rocksdb::WriteOptions how;
   how.sync = sync;
-  const int64_t start = now_ns();
+  const MonoTime start = now();
   const rocksdb::Status status = db_.Write(how, batch);
-  const int64_t end = now_ns();
+  const MonoTime end = now();
   if (!status.ok()) {
     poison(from_rocks("write of the log", status));
     return poison_;
@@ -150,22 +145,22 @@ Status RocksWriter::write(rocksdb::WriteBatch* batch, bool sync) {
     flushed(start, end);
   } else if (!unflushed_ && durability_ == Durability::kInterval) {
     unflushed_ = true;
-    flush_due_ns_ = start + kFlushIntervalNs;
+    flush_due_ = start + kFlushInterval;
   }
   return {};
 }
 
 void RocksWriter::sync_if_due() {
-  if (unflushed_ && now_ns() >= flush_due_ns_) flush_rest();
+  if (unflushed_ && now() >= flush_due_) flush_rest();
 }
 
 // A flush takes all that was written before with it, also what asked for none.
 void RocksWriter::flush_rest() {
   if (durability_ == Durability::kNone || !poison_.ok()) return;
-  const int64_t start = now_ns();
+  const MonoTime start = now();
   const rocksdb::Status status = db_.SyncWAL();
   if (status.ok()) {
-    flushed(start, now_ns());
+    flushed(start, now());
   } else {
     poison(from_rocks("flush of the log", status));
   }
@@ -177,12 +172,12 @@ void RocksWriter::poison(const Status& cause) {
   unflushed_ = false;
 }
 
-void RocksWriter::flushed(int64_t start_ns, int64_t end_ns) {
+void RocksWriter::flushed(MonoTime start_time, MonoTime end_time) {
   unflushed_ = false;
   witness_.flushed();
   std::lock_guard lock(mutex_);
   ++flushes_;
-  flush_ns_last_ = static_cast<uint64_t>(end_ns - start_ns);
+  flush_ns_last_ = static_cast<uint64_t>((end_time - start_time) / 1ns);
   flush_ns_max_ = std::max(flush_ns_max_, flush_ns_last_);
 }
 

@@ -89,7 +89,7 @@ class RocksWriter {
   void sync_if_due();
   void flush_rest();
   void poison(const Status& cause);
-  void flushed(int64_t start_ns, int64_t end_ns);
+  void flushed(MonoTime start_time, MonoTime end_time);
   void post(std::vector<Finished> finished);
   void run_completions();
   void stop();
@@ -110,7 +110,7 @@ class RocksWriter {
   RocksWitness witness_;
   rocksdb::WriteBatch batch_;
   bool unflushed_ = false;
-  int64_t flush_due_ns_ = 0;  // if unflushed_
+  MonoTime flush_due_;  // if unflushed_
 
   // False once the writer is gone: read and written on the reactor only.
   Lifetime lifetime_;

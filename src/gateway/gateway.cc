@@ -96,7 +96,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   if (hooks_.whole_server != nullptr) whole_server_ = *hooks_.whole_server;
   clients().memory().measure_with(hooks_.memory_used, hooks_.process.usable_memory_bytes);
   clients().number_from(2 * kHalfOfNumbers + others_.number(), 2 * kHalfOfNumbers);
-  run_after(kTickMs, [this] { every_100ms(); });
+  run_after(kTick, [this] { every_100ms(); });
 }
 
 Gateway::~Gateway() {
@@ -196,12 +196,10 @@ Address Gateway::own_address() {
   return own;
 }
 
-void Gateway::post(std::function<void()> task) {
-  context().reactor.post(lifetime_.guard(std::move(task)));
-}
+void Gateway::post(Task task) { context().reactor.post(lifetime_.guard(std::move(task))); }
 
-void Gateway::run_after(int64_t ms, std::function<void()> task) {
-  context().reactor.run_after(ms, lifetime_.guard(std::move(task)));
+void Gateway::run_after(Duration delay, Task task) {
+  context().reactor.run_after(delay, lifetime_.guard(std::move(task)));
 }
 
 Status Gateway::listen(const Options& where) {
@@ -220,8 +218,8 @@ void Gateway::stop_serving() {
   constexpr int64_t kHandOverMs = 500, kClientsMoveMs = 1000;
   is_stopping_ = true;
   if (!sentinel_.can_move_clients()) return clients().stop();
-  run_after(kHandOverMs, [this] { sentinel_.leave(); });
-  run_after(kHandOverMs + kClientsMoveMs, [this] { clients().stop(); });
+  run_after(from_ms(kHandOverMs), [this] { sentinel_.leave(); });
+  run_after(from_ms(kHandOverMs + kClientsMoveMs), [this] { clients().stop(); });
 }
 
 bool Gateway::drained() const {
@@ -321,7 +319,7 @@ void Gateway::turn_end() {
 }
 
 void Gateway::every_100ms() {
-  run_after(kTickMs, [this] { every_100ms(); });
+  run_after(kTick, [this] { every_100ms(); });
   front_.every_100ms(clock().wall_ms());
   for (GatewaySession& session : sessions()) session.every_100ms();
   nodes_.every_100ms();
@@ -345,10 +343,10 @@ void Gateway::end_subscribing(const GatewaySession& session) {
   if (!held_.empty()) release_held();
 }
 
-bool Gateway::is_about_to_hear(std::optional<std::string_view> channel, int64_t by_ns) {
+bool Gateway::is_about_to_hear(std::optional<std::string_view> channel, MonoTime by) {
   return std::ranges::any_of(subscribing_, [&](uint64_t id) {
     const GatewaySession* found = session(id);
-    return found != nullptr && found->subscriber->is_about_to_hear(channel, by_ns);
+    return found != nullptr && found->subscriber->is_about_to_hear(channel, by);
   });
 }
 
@@ -366,7 +364,7 @@ void Gateway::retry_soon(bool all) {
 
 void Gateway::retry_in_a_while() {
   if (std::exchange(retry_timer_set_, true)) return;
-  run_after(kRetryMs, [this] {
+  run_after(kRetryTime, [this] {
     retry_timer_set_ = false;
     retry_waiting(true);
   });
@@ -375,13 +373,13 @@ void Gateway::retry_in_a_while() {
 // `all`: also the clients that need a pause first.
 void Gateway::retry_waiting(bool all) {
   retry_posted_ = false;
-  const int64_t now_ns = clock().mono_ns();
+  const MonoTime now = clock().mono();
   for (const uint64_t id : std::exchange(retrying_, {})) {
     GatewaySession* found = session(id);
     if (found == nullptr) continue;
     found->in_retry_list = false;
     const auto waits = [found] { return !found->closing() && found->delivery.waits_for_retry(); };
-    if (waits() && (all || found->delivery.may_retry_at_once())) found->delivery.retry(now_ns);
+    if (waits() && (all || found->delivery.may_retry_at_once())) found->delivery.retry(now);
     // What still waits is looked at with the next tick.
     if (waits() && !std::exchange(found->in_retry_list, true)) retrying_.push_back(id);
   }

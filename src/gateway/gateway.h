@@ -139,10 +139,10 @@ class Gateway {
   void begin_subscribing(const GatewaySession& session) { subscribing_.insert(session.id()); }
   void end_subscribing(const GatewaySession& session);
   // Whether Subscriber::is_about_to_hear() holds for any client.
-  bool is_about_to_hear(std::optional<std::string_view> channel, int64_t by_ns);
+  bool is_about_to_hear(std::optional<std::string_view> channel, MonoTime by);
   // Runs `task` unless this gateway is gone by then.
-  void post(std::function<void()> task);
-  void run_after(int64_t ms, std::function<void()> task);
+  void post(Task task);
+  void run_after(Duration delay, Task task);
 
   // The text of INFO, with what the nodes and the other gateways have answered.
   std::string info_text(const GatewaySession& asker, const std::vector<std::string>& sections,
@@ -152,8 +152,8 @@ class Gateway {
   double ops_per_second() const { return front_.clients().stats.ops_per_second; }
 
  private:
-  static constexpr int64_t kTickMs = 100;
-  static constexpr int64_t kRetryMs = 10;
+  static constexpr Duration kTick = 100ms;
+  static constexpr Duration kRetryTime = 10ms;
 
   Nodes::Hooks node_hooks();
   OtherGateways::Hooks other_hooks();

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "script/declared_keys.h"
 
 namespace holdfast {
@@ -42,7 +43,7 @@ class KnownScripts {
   void clear();
   // Forgets the oldest scripts if there are too many, and returns the serials of the named ones.
   std::set<uint64_t> trim();
-  int64_t ask_nodes_from_ns = 0;  // SCRIPT SHOW was refused, and is not sent again until then
+  MonoTime ask_nodes_from = {};  // SCRIPT SHOW was refused, and is not sent again until then
 
  private:
   static size_t cost_of(const KnownScript& script) { return script.text.size() + 256; }

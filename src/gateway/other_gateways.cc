@@ -50,7 +50,7 @@ void OtherGateways::look(const std::string& hub) {
     link_ = std::make_unique<Backend>(context_, hub, std::move(options));
     state_ = State::kJoining;
   }
-  if (link_ != nullptr) link_->open(now_ns());
+  if (link_ != nullptr) link_->open(now());
   if (joins_again_ && link_ != nullptr && link_->connected()) join();
   go_on();
 }
@@ -62,10 +62,11 @@ void OtherGateways::join() {
   const std::string proof = GatewayHub::proof_of(context_.options.cluster_secret, number_);
   link_->ask(encode_command({"GATEWAY", "JOIN", std::to_string(number_), proof}),
              [this](std::string_view reply) {
-               joined_ns_ = now_ns();
+               joined_at_ = now();
                joins_again_ = reply.starts_with('-') && invites_retry(reply.substr(1));
                settle(reply.starts_with('+') ? State::kJoined : State::kAlone);
-               context_.reactor.run_after(kFollowMs + 1, lifetime_.guard([this] { go_on(); }));
+               context_.reactor.run_after(from_ms(kFollowMs + 1),
+                                          lifetime_.guard([this] { go_on(); }));
              });
 }
 
@@ -135,14 +136,14 @@ void OtherGateways::tell(uint64_t number, CommandArgs words) {
 void OtherGateways::ask(CommandArgs question, std::function<void(Answers)> done) {
   const uint64_t number = ++last_question_;
   questions_.emplace(number, Question{gateway_message(kQuestion, number, question), std::move(done),
-                                      now_ns() + kPatienceMs * 1'000'000});
+                                      now() + from_ms(kPatienceMs)});
   go_on();
 }
 
 void OtherGateways::meet() {
   if (state_ != State::kJoined) return;
-  if (!new_until_ns_) new_until_ns_ = now_ns() + kNewMs * 1'000'000;
-  if (now_ns() > *new_until_ns_) return;
+  if (!new_until_) new_until_ = now() + kNewTime;
+  if (now() > *new_until_) return;
   for (const uint64_t member : members_) {
     if (met_.insert(member).second) hooks_.on_met(member);
   }
@@ -152,7 +153,7 @@ void OtherGateways::go_on() {
   meet();
   for (auto at = questions_.begin(); at != questions_.end();) {
     Question& question = at->second;
-    const bool late = now_ns() >= question.deadline_ns;
+    const bool late = now() >= question.deadline;
     bool waits = state_ == State::kJoining || (state_ == State::kJoined && !all_have_joined());
     for (const uint64_t member : state_ == State::kJoined ? members_ : std::set<uint64_t>()) {
       if (question.answers.contains(member)) continue;

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "gateway/nodes/backend.h"
 #include "resp/shared_state.h"
@@ -63,18 +64,18 @@ class OtherGateways {
   static constexpr int64_t kPatienceMs = 1000;
   // When the hub changes, the others need about this long to follow.
   static constexpr int64_t kFollowMs = 150;
-  static constexpr int64_t kNewMs = 10'000;  // from its first join on, it "has started lately"
+  static constexpr Duration kNewTime = 10s;  // from its first join on, it "has started lately"
 
   struct Question {
     std::string message;
     std::function<void(Answers)> done;
-    int64_t deadline_ns = 0;
+    MonoTime deadline = {};
     std::set<uint64_t> asked = {};
     std::map<uint64_t, std::string> answers = {};
   };
 
-  int64_t now_ns() const { return context_.reactor.clock().mono_ns(); }
-  bool all_have_joined() const { return now_ns() - joined_ns_ >= kFollowMs * 1'000'000; }
+  MonoTime now() const { return context_.reactor.clock().mono(); }
+  bool all_have_joined() const { return now() - joined_at_ >= from_ms(kFollowMs); }
   void join();
   void settle(State state);
   void on_push(std::string_view frame);
@@ -90,8 +91,8 @@ class OtherGateways {
   bool settled_ = false;
   bool heard_shared_ = false;
   bool joins_again_ = false;  // the hub has refused for a reason that passes, such as LOADING
-  int64_t joined_ns_ = 0;
-  std::optional<int64_t> new_until_ns_;
+  MonoTime joined_at_;
+  std::optional<MonoTime> new_until_;
   std::set<uint64_t> members_, silent_, met_;
   std::map<uint64_t, Question> questions_;
   uint64_t last_question_ = 0;

@@ -78,35 +78,35 @@ bool Sentinel::has_channel(std::string_view name) {
 }
 
 void Sentinel::activate() {
-  if (activated_ns_ != 0) return;
-  activated_ns_ = nodes_.clock().mono_ns();
+  if (activated_at_ != MonoTime()) return;
+  activated_at_ = nodes_.clock().mono();
   beat();
 }
 
 void Sentinel::beat() {
-  nodes_.context.reactor.run_after(kBeatMs, lifetime_.guard([this] { beat(); }));
+  nodes_.context.reactor.run_after(kBeatTime, lifetime_.guard([this] { beat(); }));
   self_.address = hooks_.own_address();
   // While this process has stood still, nobody else was silent.
-  const int64_t now_ns = nodes_.clock().mono_ns();
-  const int64_t late_ns = now_ns - std::exchange(beat_ns_, now_ns);
-  if (is_healthy_ && late_ns > 2 * kBeatMs * kNsPerMs) {
-    reached_ns_ = std::min(reached_ns_ + late_ns, now_ns);
+  const MonoTime now = nodes_.clock().mono();
+  const Duration late = now - std::exchange(beat_at_, now);
+  if (is_healthy_ && late > 2 * kBeatTime) {
+    reached_at_ = std::min(reached_at_ + late, now);
   }
   probe();
   look();
   if (self_.sentinel_port != 0) watch_peers();
   ask_peers();
-  const bool was_cut_off = cut_off_ns_ != 0;
+  const bool was_cut_off = cut_off_at_ != MonoTime();
   if (!is_healthy_ && !was_cut_off) look_at_answers();
   // Another gateway may send clients here until it has found out too.
-  if (was_named_ && cut_off_ns_ != 0 && now_ns - cut_off_ns_ < kUnhealthyNs) {
+  if (was_named_ && cut_off_at_ != MonoTime() && now - cut_off_at_ < kUnhealthyTime) {
     hooks_.on_cut_off(was_cut_off);
   }
   tell_all();
 }
 
 void Sentinel::tell_all() {
-  if (reached_ns_ == 0 && !settled_) return;  // It has nothing to say yet.
+  if (reached_at_ == MonoTime() && !settled_) return;  // It has nothing to say yet.
   const uint64_t own = others_.number();
   tell_of_peer(others_, own, "sentinel", own, self_);
   for (const uint64_t member : others_.members()) {
@@ -118,11 +118,11 @@ void Sentinel::tell_all() {
 void Sentinel::probe() {
   for (GatewayNode* node : nodes_.topology.primaries()) {
     Backend& link = nodes_.own_link(*node);
-    if (link.unanswered() > 0 || !link.may_send(nodes_.clock().mono_ns())) continue;
+    if (link.unanswered() > 0 || !link.may_send(nodes_.clock().mono())) continue;
     const std::string question =
         nodes_.are_holdfast() ? encode_command({"GATEWAY", "READY"}) : encode_command({"PING"});
     link.ask(question, lifetime_.guard([this, node](std::string_view reply) {
-      if (!reply.empty()) ready_ns_[node] = nodes_.clock().mono_ns();
+      if (!reply.empty()) ready_at_[node] = nodes_.clock().mono();
       look();
     }));
   }
@@ -140,7 +140,7 @@ void Sentinel::watch_peers() {
     if (watched.link == nullptr) {
       watched.link = link_to(nodes_, peer, [&watched] { watched.was_connected = true; });
     }
-    watched.link->open(nodes_.clock().mono_ns());
+    watched.link->open(nodes_.clock().mono());
   }
 }
 
@@ -155,22 +155,22 @@ bool Sentinel::is_disconnected(const std::string& run_id) const {
 // gateways notice the start or the end of an outage at the same moment. So a peer counts as better
 // off only once it has stayed healthy for longer than it takes to notice either.
 void Sentinel::ask_peers() {
-  const int64_t now_ns = nodes_.clock().mono_ns();
-  if (now_ns - reached_ns_ < 3 * kBeatMs * kNsPerMs) {
+  const MonoTime now = nodes_.clock().mono();
+  if (now - reached_at_ < 3 * kBeatTime) {
     asked_.clear();
-    if (std::exchange(cut_off_ns_, 0) != 0) was_named_ = false;
+    if (std::exchange(cut_off_at_, {}) != MonoTime()) was_named_ = false;
     return;
   }
   for (const auto& [number, peer] : peers_) {
-    if (cut_off_ns_ != 0 || peer.address.port == 0) continue;
+    if (cut_off_at_ != MonoTime() || peer.address.port == 0) continue;
     Asked& asked = asked_[number];
     if (asked.link == nullptr) asked.link = link_to(nodes_, peer);
     if (asked.link->unanswered() > 0) continue;
-    const int64_t since_ns = std::max(reached_ns_, asked.unhealthy_ns);
-    const bool is_late = now_ns - since_ns >= kUnhealthyNs + 2 * kBeatMs * kNsPerMs;
+    const MonoTime since = std::max(reached_at_, asked.unhealthy_at);
+    const bool is_late = now - since >= kUnhealthyTime + 2 * kBeatTime;
     asked.link->ask(encode_command({"SENTINEL", "CKQUORUM", nodes_.options().sentinel_name}),
-                    [&asked, now_ns, is_late](std::string_view reply) {
-                      if (reply.starts_with('-')) asked.unhealthy_ns = now_ns;
+                    [&asked, now, is_late](std::string_view reply) {
+                      if (reply.starts_with('-')) asked.unhealthy_at = now;
                       asked.is_healthy = is_late && reply.starts_with('+');
                       asked.is_out_of_reach = !asked.link->was_reached();
                     });
@@ -186,7 +186,7 @@ void Sentinel::look_at_answers() {
   }
   if (healthy.empty() && 2 * out_of_reach.size() <= peers_.size()) return;
   log_warning("this gateway is cut off: clients that ask a Sentinel are to use another");
-  cut_off_ns_ = nodes_.clock().mono_ns();
+  cut_off_at_ = nodes_.clock().mono();
   self_.healthy_since_ms = 0;
   take_back_last_heard();
   choose(healthy.empty() ? out_of_reach : healthy);
@@ -195,12 +195,12 @@ void Sentinel::look_at_answers() {
 // A gateway that is cut off together with the hub goes on hearing its own beats for a while, so it
 // has given up peers whose silence was only the cut. Without them it could name no other gateway.
 void Sentinel::take_back_last_heard() {
-  int64_t last_ns = 0;
-  for (const auto& [number, peer] : peers_) last_ns = std::max(last_ns, peer.heard_ns);
+  MonoTime last_at = {};
+  for (const auto& [number, peer] : peers_) last_at = std::max(last_at, peer.heard_at);
   for (auto& [number, peer] : peers_) {
-    if (last_ns - peer.heard_ns > kGoneNs) continue;
+    if (last_at - peer.heard_at > kGoneTime) continue;
     peer.is_gone = false;
-    peer.heard_ns = cut_off_ns_;
+    peer.heard_at = cut_off_at_;
   }
 }
 
@@ -208,12 +208,11 @@ void Sentinel::heard(CommandArgs words) {
   uint64_t number = 0;
   Peer peer;
   if (!parse_peer(words, &number, &peer)) return;
-  const int64_t now_ns = nodes_.clock().mono_ns();
+  const MonoTime now = nodes_.clock().mono();
   if (number == others_.number()) {
-    if (now_ns - std::exchange(echo_ns_, now_ns) > 3 * kBeatMs * kNsPerMs)
-      echoes_since_ns_ = now_ns;
+    if (now - std::exchange(echo_at_, now) > 3 * kBeatTime) echoes_since_ = now;
   } else {
-    peer.heard_ns = now_ns;
+    peer.heard_at = now;
     std::erase_if(lost_, [&](const auto& each) {
       return each.first == number || is_at(each.second, peer.address);
     });
@@ -244,7 +243,7 @@ void Sentinel::note_lost(uint64_t number, const Peer& peer) {
   if (number == others_.number() || (peer.sentinel_port == 0 && peer.read_port == 0)) return;
   (lost_[number] = peer).is_gone = true;
   if (lost_.size() <= kMaxLost) return;
-  lost_.erase(std::ranges::min_element(lost_, {}, [](auto& each) { return each.second.heard_ns; }));
+  lost_.erase(std::ranges::min_element(lost_, {}, [](auto& each) { return each.second.heard_at; }));
 }
 
 void Sentinel::forget_lost() {
@@ -269,16 +268,16 @@ void Sentinel::leave() {
   look();
 }
 
-void Sentinel::look_at_lead(int64_t now_ns) {
+void Sentinel::look_at_lead(MonoTime now) {
   const Options& options = nodes_.options();
   const ClusterMap& map = nodes_.topology.map();
   const bool leads = self_.sentinel_port != 0 && options.replication != Replication::kNone &&
                      !map.shards.empty() && map.shards[0].primary().node == options.cluster_node &&
                      options.mode == Mode::kStandalone;
   const bool is_news = std::exchange(self_.leads, leads) != leads;
-  if (is_news) leads_since_ns_ = now_ns;
+  if (is_news) leads_since_ = now;
   const bool claims = leads && settled_ && self_.may_be_named() && self_.claim <= highest_claim() &&
-                      (named_.run_id == self_.run_id || now_ns - leads_since_ns_ >= kClaimsNs);
+                      (named_.run_id == self_.run_id || now - leads_since_ >= kClaimsTime);
   if (claims) self_.claim = highest_claim() + 1;
   if (is_news || claims) tell_all();
 }
@@ -291,43 +290,43 @@ uint64_t Sentinel::highest_claim() const {
 }
 
 void Sentinel::look() {
-  const int64_t now_ns = nodes_.clock().mono_ns();
+  const MonoTime now = nodes_.clock().mono();
   const std::vector<GatewayNode*>& primaries = nodes_.topology.primaries();
-  std::vector<int64_t> ready;
-  for (const GatewayNode* node : primaries) ready.push_back(ready_ns_[node]);
+  std::vector<MonoTime> ready;
+  for (const GatewayNode* node : primaries) ready.push_back(ready_at_[node]);
   std::ranges::sort(ready, std::greater<>());
-  if (!ready.empty()) reached_ns_ = std::max(reached_ns_, ready[(ready.size() - 1) / 2]);
+  if (!ready.empty()) reached_at_ = std::max(reached_at_, ready[(ready.size() - 1) / 2]);
 
-  is_healthy_ = reached_ns_ != 0 && now_ns - reached_ns_ < kUnhealthyNs;
+  is_healthy_ = reached_at_ != MonoTime() && now - reached_at_ < kUnhealthyTime;
   // Which gateway is the oldest must not depend on which was asked first.
   if (is_healthy() && self_.healthy_since_ms == 0) {
     self_.healthy_since_ms = settled_ ? nodes_.clock().wall_ms() : started_ms_;
     tell_all();
   }
-  const auto missed_ns = [this](const Peer& peer) {
-    return echo_ns_ - std::max(peer.heard_ns, echoes_since_ns_);
+  const auto missed_for = [this](const Peer& peer) {
+    return echo_at_ - std::max(peer.heard_at, echoes_since_);
   };
   std::erase_if(peers_, [&](const auto& each) {
-    const bool is_lost = missed_ns(each.second) > kForgottenNs;
+    const bool is_lost = missed_for(each.second) > kForgottenTime;
     if (is_lost) note_lost(each.first, each.second);
     return is_lost;
   });
-  look_at_lead(now_ns);
+  look_at_lead(now);
   std::vector<const Peer*> all = {&self_};
   for (auto& [number, peer] : peers_) {
-    peer.is_gone = peer.is_gone || missed_ns(peer) > kGoneNs;
+    peer.is_gone = peer.is_gone || missed_for(peer) > kGoneTime;
     if (!peer.is_gone) all.push_back(&peer);
   }
   if (settled_ && is_healthy_) choose(all);
-  if (woke_ns_ == 0 && is_healthy_) woke_ns_ = now_ns;
+  if (woke_at_ == MonoTime() && is_healthy_) woke_at_ = now;
   const bool was_waking =
-      std::exchange(is_waking_, woke_ns_ != 0 && now_ns - woke_ns_ < kSettlesNs);
+      std::exchange(is_waking_, woke_at_ != MonoTime() && now - woke_at_ < kSettlesTime);
   if (was_waking && !is_waking_) hooks_.on_settled();
   if (settled_) return;
   const auto is_heard = [this](uint64_t member) { return peers_.contains(member); };
   const bool knows_all =
       is_healthy_ && others_.settled() && std::ranges::all_of(others_.members(), is_heard);
-  if (!knows_all && now_ns - activated_ns_ < kSettlesNs) return;
+  if (!knows_all && now - activated_at_ < kSettlesTime) return;
   named_ = self_;
   choose(all);
   show();
@@ -381,7 +380,7 @@ void Sentinel::show() {
           {Address::tcp(host, peer->sentinel_port), peer->run_id, peer->is_gone});
     }
   }
-  note_down_times(view_, &view, nodes_.clock().mono_ns());
+  note_down_times(view_, &view, nodes_.clock().mono());
   std::swap(view, view_);
   if (!settled_) return;
   for (const SentinelEvent& event : events_between(view, view_, nodes_.options().sentinel_name)) {

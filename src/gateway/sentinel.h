@@ -32,6 +32,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "gateway/nodes/nodes.h"
 #include "gateway/other_gateways.h"
@@ -45,7 +46,7 @@ class Sentinel {
     Address address;  // for clients
     std::string run_id;
     int64_t healthy_since_ms = 0;  // by its wall clock; 0: it is cut off, or was never healthy
-    int64_t heard_ns = 0;
+    MonoTime heard_at = {};
     bool is_gone = false;
     uint16_t sentinel_port = 0, read_port = 0;
     uint64_t claim = 0;
@@ -94,14 +95,14 @@ class Sentinel {
   void leave();
 
  private:
-  static constexpr int64_t kBeatMs = 250;
+  static constexpr Duration kBeatTime = 250ms;
   // A failover does not make a gateway unhealthy.
-  static constexpr int64_t kUnhealthyNs = 2 * kNsPerSecond;
-  static constexpr int64_t kGoneNs = 1250 * kNsPerMs;
+  static constexpr Duration kUnhealthyTime = 2s;
+  static constexpr Duration kGoneTime = 1250ms;
   // A peer that is gone is still asked for so long: it may be on the majority's side of a cut.
-  static constexpr int64_t kForgottenNs = 10 * kNsPerSecond;
-  static constexpr int64_t kSettlesNs = kNsPerSecond;
-  static constexpr int64_t kClaimsNs = 5 * kNsPerSecond;
+  static constexpr Duration kForgottenTime = 10s;
+  static constexpr Duration kSettlesTime = 1s;
+  static constexpr Duration kClaimsTime = 5s;
   static constexpr size_t kMaxLost = 16;
 
   void beat();
@@ -112,7 +113,7 @@ class Sentinel {
   void look_at_answers();
   void take_back_last_heard();
   void look();
-  void look_at_lead(int64_t now_ns);
+  void look_at_lead(MonoTime now);
   void note_lost(uint64_t number, const Peer& peer);
   uint64_t highest_claim() const;
   void choose(const std::vector<const Peer*>& among);
@@ -125,21 +126,21 @@ class Sentinel {
   std::map<uint64_t, Peer> peers_;  // by their numbers
   std::map<uint64_t, Peer> lost_;   // were peers, and are still listed
   SentinelView view_;
-  int64_t leads_since_ns_ = 0;
-  std::map<const GatewayNode*, int64_t> ready_ns_;  // when each primary last said that it was
+  MonoTime leads_since_;
+  std::map<const GatewayNode*, MonoTime> ready_at_;  // when each primary last said that it was
   const int64_t started_ms_;
-  int64_t activated_ns_ = 0;  // 0: it is not active
-  int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
-  int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
-  int64_t woke_ns_ = 0;                        // when it first was healthy
+  MonoTime activated_at_;            // 0: it is not active
+  MonoTime reached_at_;              // when half of the primaries last were ready; 0: never
+  MonoTime echo_at_, echoes_since_;  // of its own beats: the last, and the first in a row
+  MonoTime woke_at_;                 // when it first was healthy
   bool settled_ = false, is_waking_ = false;
   bool is_healthy_ = false, was_named_ = false, is_leaving_ = false;
-  int64_t beat_ns_ = 0;  // of the last
+  MonoTime beat_at_;  // of the last
 
   struct Asked {
     std::unique_ptr<Backend> link;
     bool is_healthy = false, is_out_of_reach = false;
-    int64_t unhealthy_ns = 0;  // when it last said that it was
+    MonoTime unhealthy_at = {};  // when it last said that it was
   };
   std::map<uint64_t, Asked> asked_;  // the peers, while no majority answers
   struct Watched {
@@ -147,7 +148,7 @@ class Sentinel {
     bool was_connected = false;     // Gateways may not reach the addresses that clients use.
   };
   std::map<std::string, Watched> watched_;  // the peers, by their run IDs
-  int64_t cut_off_ns_ = 0;                  // when it found that it is; 0: it is not
+  MonoTime cut_off_at_;                     // when it found that it is; 0: it is not
   Lifetime lifetime_;
 };
 

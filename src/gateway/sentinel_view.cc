@@ -19,17 +19,17 @@ bool is_same_place(const SentinelView::Instance& one, const SentinelView::Instan
 
 }  // namespace
 
-void note_down_times(const SentinelView& before, SentinelView* now, int64_t now_ns) {
-  const auto note = [now_ns](std::span<const SentinelView::Instance> earlier,
-                             SentinelView::Instance& each) {
+void note_down_times(const SentinelView& before, SentinelView* view, MonoTime now) {
+  const auto note = [now](std::span<const SentinelView::Instance> earlier,
+                          SentinelView::Instance& each) {
     const auto was = std::ranges::find_if(earlier, [&each](const auto& other) {
       return other.is_down && is_same_place(each, other);
     });
-    each.down_since_ns = was == earlier.end() ? now_ns : was->down_since_ns;
+    each.down_since = was == earlier.end() ? now : was->down_since;
   };
-  note({&before.master, 1}, now->master);
-  for (SentinelView::Instance& each : now->replicas) note(before.replicas, each);
-  for (SentinelView::Instance& each : now->sentinels) note(before.sentinels, each);
+  note({&before.master, 1}, view->master);
+  for (SentinelView::Instance& each : view->replicas) note(before.replicas, each);
+  for (SentinelView::Instance& each : view->sentinels) note(before.sentinels, each);
 }
 
 std::vector<SentinelEvent> events_between(const SentinelView& before, const SentinelView& now,

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/net/net.h"
 
 namespace holdfast {
@@ -19,7 +20,7 @@ struct SentinelView {
     Address address;
     std::string run_id;
     bool is_down = false;
-    int64_t down_since_ns = 0;  // It has a meaning only while is_down is set.
+    MonoTime down_since = {};  // It has a meaning only while is_down is set.
   };
 
   Instance master;
@@ -31,8 +32,8 @@ struct SentinelEvent {
   std::string text;
 };
 
-// Sets down_since_ns in `now`. An instance that was down in `before` keeps its time.
-void note_down_times(const SentinelView& before, SentinelView* now, int64_t now_ns);
+// Sets down_since in `view`. An instance that was down in `before` keeps its time.
+void note_down_times(const SentinelView& before, SentinelView* view, MonoTime now);
 
 // In Redis's words. `name` is that of the master.
 std::vector<SentinelEvent> events_between(const SentinelView& before, const SentinelView& now,

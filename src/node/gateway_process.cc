@@ -12,9 +12,9 @@ namespace {
 // Connects to every primary as soon as the map tells of it, and again when a connection broke: a
 // balancer that looks at /ready sends the first client only then.
 void stay_connected(Gateway& gateway) {
-  constexpr int64_t kPollMs = 100;
+  constexpr Duration kPollInterval = 100ms;
   (void)gateway.why_not_ready();  // which connects to one more
-  gateway.run_after(kPollMs, [&gateway] { stay_connected(gateway); });
+  gateway.run_after(kPollInterval, [&gateway] { stay_connected(gateway); });
 }
 
 }  // namespace
@@ -113,8 +113,8 @@ Status GatewayProcess::join() {
 }
 
 void GatewayProcess::look_for_strangers() {
-  constexpr int64_t kLookMs = 500;
-  gateway_->run_after(kLookMs, [this] {
+  constexpr Duration kLookInterval = 500ms;
+  gateway_->run_after(kLookInterval, [this] {
     for (const NodeId node : agent_.net()->nodes()) {
       const PeerLink& link = *agent_.net()->link(node);
       if (link.stranger() != 0)
@@ -127,7 +127,7 @@ void GatewayProcess::look_for_strangers() {
 // Clients, users, settings and scripts all belong to the old deployment, so the gateway starts
 // anew. The reply leaves first.
 void GatewayProcess::accept(Identity identity) {
-  gateway_->run_after(kDrainPollMs, [this, identity] {
+  gateway_->run_after(kDrainPollTime, [this, identity] {
     log_warning("starting anew for another deployment", {{"identity", hex16(identity)}});
     for (const auto& [name, value] : gateway_->front().access().shared().settings) {
       if (const OptionSpec* option = find_option(name))
@@ -143,16 +143,16 @@ void GatewayProcess::stop() {
   stopping_ = true;
   log_info("stopping");
   gateway_->stop_serving();
-  drain(system_.reactor.clock().mono_ns() + kDrainMs * 1'000'000);
+  drain(system_.reactor.clock().mono() + kDrainTime);
 }
 
-void GatewayProcess::drain(int64_t deadline_ns) {
-  if (gateway_->drained() || system_.reactor.clock().mono_ns() >= deadline_ns) {
+void GatewayProcess::drain(MonoTime deadline) {
+  if (gateway_->drained() || system_.reactor.clock().mono() >= deadline) {
     log_info("stopped");
     system_.ended(ExitCode::kOk, "stopped");
     return;
   }
-  system_.reactor.run_after(kDrainPollMs, [this, deadline_ns] { drain(deadline_ns); });
+  system_.reactor.run_after(kDrainPollTime, [this, deadline] { drain(deadline); });
 }
 
 }  // namespace holdfast

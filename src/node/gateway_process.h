@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/status.h"
 #include "gateway/gateway.h"
 #include "node/cluster/cluster_agent.h"
@@ -36,7 +37,7 @@ class GatewayProcess {
   const ClusterMap* map() const { return &agent_.map(); }
 
  private:
-  static constexpr int64_t kDrainMs = 5000;
+  static constexpr Duration kDrainTime = 5s;
 
   ClusterAgent::Hooks agent_hooks();
   Dashboard::Hooks dashboard_hooks();
@@ -45,7 +46,7 @@ class GatewayProcess {
   void look_for_strangers();
   Status open_http();
   Status open_nbd();
-  void drain(int64_t deadline_ns);
+  void drain(MonoTime deadline);
 
   const NodeSystem system_;
   Options& options_;

@@ -418,7 +418,7 @@ std::vector<Problem> Node::own_problems() const {
 
 void Node::look_for_problems() {
   constexpr int64_t kLookMs = 1000, kQuietLooks = 5;
-  reactor_.run_after(kLookMs, lifetime_.guard([this] {
+  reactor_.run_after(from_ms(kLookMs), lifetime_.guard([this] {
     // A node that has just started still misses its peers and its primary, which is no news.
     const bool alone =
         options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
@@ -437,49 +437,49 @@ void Node::stop() {
     if (shard->serves()) led_.push_back(shard);
     shard->replica()->hand_over();
   }
-  const int64_t deadline_ns = reactor_.clock().mono_ns() + kHandOverMs * 1'000'000;
-  if (system_.machine == nullptr || system_.gateway == nullptr) return hand_over(deadline_ns);
-  reactor_.run_after(MachineNode::kStopDelayMs, [this, deadline_ns] { hand_over(deadline_ns); });
+  const MonoTime deadline = reactor_.clock().mono() + kHandOverTime;
+  if (system_.machine == nullptr || system_.gateway == nullptr) return hand_over(deadline);
+  reactor_.run_after(MachineNode::kStopDelay, [this, deadline] { hand_over(deadline); });
 }
 
 // Waits until this node leads no more and hears who does, or cannot hand over. Who leads next needs
 // its answers, or waits for its lease to pass.
-void Node::hand_over(int64_t deadline_ns) {
-  const int64_t now_ns = reactor_.clock().boot_ns();
-  const bool handing = std::ranges::any_of(all_shards(), [this, now_ns](const Shard* shard) {
+void Node::hand_over(MonoTime deadline) {
+  const BootTime now = reactor_.clock().boot();
+  const bool handing = std::ranges::any_of(all_shards(), [this, now](const Shard* shard) {
     if (shard->failed()) return false;
     const ReplicaCore& core = shard->replica()->core();
     const bool led = std::ranges::find(led_, shard) != led_.end();
-    return shard->serves() ? core.hands_over() : led && !core.hears_leader(now_ns);
+    return shard->serves() ? core.hands_over() : led && !core.hears_leader(now);
   });
-  if (handing && reactor_.clock().mono_ns() < deadline_ns) {
-    reactor_.run_after(kDrainPollMs, [this, deadline_ns] { hand_over(deadline_ns); });
+  if (handing && reactor_.clock().mono() < deadline) {
+    reactor_.run_after(kDrainPollTime, [this, deadline] { hand_over(deadline); });
     return;
   }
-  drain_gateway(reactor_.clock().mono_ns() + kDrainMs * 1'000'000);
+  drain_gateway(reactor_.clock().mono() + kDrainTime);
 }
 
 // It is a client of this node, too: until its own clients are answered it has to hear MOVED here.
-void Node::drain_gateway(int64_t deadline_ns) {
+void Node::drain_gateway(MonoTime deadline) {
   const bool answered = system_.gateway == nullptr || system_.gateway->drained();
-  if (!answered && reactor_.clock().mono_ns() < deadline_ns) {
-    reactor_.run_after(kDrainPollMs, [this, deadline_ns] { drain_gateway(deadline_ns); });
+  if (!answered && reactor_.clock().mono() < deadline) {
+    reactor_.run_after(kDrainPollTime, [this, deadline] { drain_gateway(deadline); });
     return;
   }
   server_->front().clients().stop();
-  drain(reactor_.clock().mono_ns() + kDrainMs * 1'000'000);
+  drain(reactor_.clock().mono() + kDrainTime);
 }
 
 // Waits until everything logged is committed and everything committed is answered. Of a shard that
 // was deposed nothing more will be; nor can it follow who leads now before this node starts again.
-void Node::drain(int64_t deadline_ns) {
+void Node::drain(MonoTime deadline) {
   bool committed = true, deposed = false;
   for (const Shard* shard : all_shards()) {
     const bool rest = shard->last_seq() > shard->commit_seq() && !shard->failed();
     if (rest && shard->serves()) committed = false;
     if (rest && !shard->serves()) deposed = true;
   }
-  const bool late = reactor_.clock().mono_ns() >= deadline_ns;
+  const bool late = reactor_.clock().mono() >= deadline;
   if (late) log_warning("not everything was committed and answered in time");
   if ((committed && (deposed || server_->front().drained())) || late) {
     in_order_ = true;
@@ -487,7 +487,7 @@ void Node::drain(int64_t deadline_ns) {
     end(ExitCode::kOk, "stopped");
     return;
   }
-  reactor_.run_after(kDrainPollMs, [this, deadline_ns] { drain(deadline_ns); });
+  reactor_.run_after(kDrainPollTime, [this, deadline] { drain(deadline); });
 }
 
 void Node::cannot_open(const Status& why) {

@@ -6,15 +6,16 @@
 // Start: label -> listeners -> engine -> recovery -> other nodes. Until it has recovered, clients
 // are told that it is loading. Stop (SIGTERM, SIGINT, SHUTDOWN): another member becomes the
 // primary, if there is one, with this one's word that it has no lease any more, for at most
-// kHandOverMs; clients of the gateway within are answered, by whoever leads then, for at most
-// kDrainMs; no new connections or requests; what was logged is committed and answered, for at most
-// kDrainMs; then the engine closes. Exit codes: exit_codes.h.
+// kHandOverTime; clients of the gateway within are answered, by whoever leads then, for at most
+// kDrainTime; no new connections or requests; what was logged is committed and answered, for at
+// most kDrainTime; then the engine closes. Exit codes: exit_codes.h.
 #pragma once
 
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "base/status.h"
 #include "coord/coordinator.h"
@@ -66,8 +67,8 @@ class Node {
   const Coordinator* coordinator() const { return role_->coordinator(); }
 
  private:
-  static constexpr int64_t kHandOverMs = 1000;
-  static constexpr int64_t kDrainMs = 5000;
+  static constexpr Duration kHandOverTime = 1s;
+  static constexpr Duration kDrainTime = 5s;
 
   std::unique_ptr<NodeRole> make_role();
   Status make_engine();
@@ -92,9 +93,9 @@ class Node {
   Status open_http();
   std::vector<Problem> own_problems() const;
   void look_for_problems();
-  void hand_over(int64_t deadline_ns);
-  void drain_gateway(int64_t deadline_ns);
-  void drain(int64_t deadline_ns);
+  void hand_over(MonoTime deadline);
+  void drain_gateway(MonoTime deadline);
+  void drain(MonoTime deadline);
   void cannot_open(const Status& why);
   void log_failed(const Status& status);
   void start_anew(std::string_view why);

@@ -88,7 +88,7 @@ void NodeDevices::close() {
   for (Devices* of_kind : all()) of_kind->close();
 }
 
-Status NodeDevices::host(const ClusterShard& shard, const Task& ask_again) {
+Status NodeDevices::host(const ClusterShard& shard, const std::function<void()>& ask_again) {
   const DeviceRecord& device = shard.device;
   Devices& of_kind = *all()[device.kind == DeviceRecord::kWal ? 0 : 1];
   const Device* before = of_kind.find_any(device.name);
@@ -117,14 +117,15 @@ Status NodeDevices::host(const ClusterShard& shard, const Task& ask_again) {
 
 // A failure stands for a while. Otherwise two copies that fail would start each other again and
 // again, because `ask_again` is about all missing copies.
-void NodeDevices::prepared(ShardId shard, const Status& status, const Task& ask_again) {
-  constexpr int64_t kFailureMs = 5000;
+void NodeDevices::prepared(ShardId shard, const Status& status,
+                           const std::function<void()>& ask_again) {
+  constexpr Duration kFailureTime = 5s;
   std::optional<Status>& outcome = new_copies_.at(shard).prepared;
   outcome = status;
   ask_again();
   const auto forget = [this, shard] { new_copies_.erase(shard); };
   if (outcome->ok()) return forget();
-  system_.reactor.run_after(kFailureMs, lifetime_.guard(forget));
+  system_.reactor.run_after(kFailureTime, lifetime_.guard(forget));
 }
 
 // Who waits for it hears that nobody will answer. What is not committed does not matter.

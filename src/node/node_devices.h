@@ -48,7 +48,7 @@ class NodeDevices {
   // This node is to have a copy of that one. kNoSpace, kUnavailable: it cannot now. The first
   // call only begins to make the files. Once they are made, `ask_again` is to repeat the call if
   // the copy is still wanted.
-  Status host(const ClusterShard& shard, const Task& ask_again);
+  Status host(const ClusterShard& shard, const std::function<void()>& ask_again);
   // Those that were dropped go; others may have another size. `map`: the coordinators' own words.
   void look_at(const ClusterMap& map);
 
@@ -61,7 +61,7 @@ class NodeDevices {
 
   template <typename Kind>
   std::unique_ptr<DevicesOf<Kind>> make(const char* directory, DeviceRecord::Kind kind);
-  void prepared(ShardId shard, const Status& status, const Task& ask_again);
+  void prepared(ShardId shard, const Status& status, const std::function<void()>& ask_again);
   Status drop(Devices& of_kind, const std::string& name);
   ShardOptions shard_options(ShardId shard) const;
   std::array<Devices*, 2> all() const { return {wal_.get(), volumes_.get()}; }

@@ -18,7 +18,7 @@
 
 namespace holdfast {
 
-inline constexpr int64_t kDrainPollMs = 2;  // a process that ends looks whether all is done
+inline constexpr Duration kDrainPollTime = 2ms;  // a process that ends looks whether all is done
 
 class Gateway;
 struct MachineNode;

@@ -3,16 +3,17 @@
 //
 // The time is chosen in two steps:
 //  1. The node's *own time* is that of its machine, but ignores a jump until it has lasted for
-//     kPatienceUs. Meanwhile it runs on by the boot clock.
+//     kPatience. Meanwhile it runs on by the boot clock.
 //  2. Nodes tell each other their own times. A node goes by its own unless most of them agree on
 //     another. Since no node passes on a time that it took from others, they cannot keep each other
 //     from following a correction.
 //
 // The clock may also have jumped while the node was down. The only sign of that is keys that are
 // long overdue at the start. What is due is then hidden, and only writes erase it, until the clock
-// has been steady for kPatienceUs.
+// has been steady for kPatience.
 //
-// The times are kept as offsets from the boot clock, which change only when a clock is set.
+// Each time is kept as what it was when the boot clock started, which changes only when a clock is
+// set.
 //
 // Threads: the reactor's.
 #pragma once
@@ -33,8 +34,8 @@ namespace holdfast {
 
 class Timekeeper {
  public:
-  static constexpr int64_t kToleranceUs = 1'000'000;  // times that differ by no more agree
-  static constexpr int64_t kPatienceUs = 60'000'000;
+  static constexpr WallTime::duration kTolerance = 1s;  // times that differ by no more agree
+  static constexpr Duration kPatience = 60s;
 
   // The reactor outlives it. `net` returns null while there are no other nodes.
   Timekeeper(Reactor& reactor, std::function<PeerNet*()> net);
@@ -46,30 +47,29 @@ class Timekeeper {
 
  private:
   struct Peer {
-    int64_t offset_us = 0;  // of its own time
-    int64_t heard_us = 0;
+    WallTime own;
+    BootTime heard_at;
   };
 
-  int64_t boot_us() const { return clock_.boot_ns() / 1000; }
-  std::optional<int64_t> machine_offset_us() const;
-  std::optional<int64_t> majority_offset_us() const;
+  std::optional<WallTime> read_machine() const;
+  std::optional<WallTime> majority_time() const;
   void tick();
-  void watch_machine(int64_t machine_us);
+  void watch_machine(WallTime machine);
   void ask_peers();
   void send(NodeId to, const TimeIs& message);
 
   Reactor& reactor_;
   Clock& clock_;
   const std::function<PeerNet*()> net_;
-  int64_t own_us_ = 0;      // the offset of this node's own time
-  int64_t machine_us_ = 0;  // that of the machine's clock
-  int64_t jumped_us_ = 0;   // when the machine's clock last jumped, by the boot clock
-  int64_t wall_us_ = 0;     // the offset that this node goes by
-  bool outvoted_ = false;   // that is the offset of other nodes
-  bool settled_ = false;    // the machine's clock has once been steady for kPatienceUs
-  bool doubted_ = false;    // until then: keys are long overdue
+  WallTime own_;
+  WallTime machine_;
+  BootTime jumped_at_;     // when the machine's clock last jumped
+  WallTime wall_;          // the time that this node goes by
+  bool outvoted_ = false;  // that is the time of other nodes
+  bool settled_ = false;   // the machine's clock has once been steady for kPatience
+  bool doubted_ = false;   // until then: keys are long overdue
   std::map<NodeId, Peer> peers_;
-  std::map<NodeId, int64_t> asked_us_;  // when each connected peer was asked last
+  std::map<NodeId, BootTime> asked_at_;  // when each connected peer was asked last
   Lifetime lifetime_;
 };
 

@@ -7,13 +7,13 @@ namespace holdfast {
 
 // A copy that stands still, or is at small keys, holds up nobody; nor does one that is short.
 bool Brake::is_on() const {
-  constexpr int64_t kStillNs = 1'000'000'000;
-  return done_ > 0 && total_ > budget_ / 16 && clock_.mono_ns() - advanced_ns_ < kStillNs;
+  constexpr Duration kStillTime = 1s;
+  return done_ > 0 && total_ > budget_ / 16 && clock_.mono() - advanced_at_ < kStillTime;
 }
 
 bool Brake::copy_goes_on() const {
-  constexpr int64_t kPatienceNs = 30'000'000'000;
-  return advanced_ns_ != 0 && clock_.mono_ns() - advanced_ns_ < kPatienceNs;
+  constexpr Duration kPatience = 30s;
+  return advanced_at_ != MonoTime() && clock_.mono() - advanced_at_ < kPatience;
 }
 
 // Writers have a quarter of the budget at once.
@@ -26,7 +26,7 @@ uint64_t Brake::allowed() const {
 void Brake::advance(uint64_t bytes) {
   if (!is_on()) written_ = std::min(written_, allowed());
   done_ += bytes;
-  advanced_ns_ = clock_.mono_ns();
+  advanced_at_ = clock_.mono();
 }
 
 std::shared_ptr<Brake> Brakes::begin(uint64_t total) {

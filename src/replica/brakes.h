@@ -37,7 +37,7 @@ class Brake {
   Clock& clock_;
   const uint64_t budget_;
   uint64_t total_, done_ = 0, written_ = 0;
-  int64_t advanced_ns_ = 0;
+  MonoTime advanced_at_;
 };
 
 class Brakes {

@@ -308,7 +308,7 @@ void Checkpoint::take_slice_again() {
     if (stopped_) return abandon();
     slice_is_linked_ ? next_slice() : next_large(Large(in_work_), Take::kAnew);
   };
-  reactor_.run_after(kPauseMs, lifetime_.guard(again));
+  reactor_.run_after(from_ms(kPauseMs), lifetime_.guard(again));
   for (const Done& done : std::exchange(waiters_, {})) done(Status::corrupt(kReason));
 }
 

@@ -73,7 +73,7 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
   if (!fresh) return;
   if (const PartStore::StoredHead* head = keyspace_.parts().head(ref)) {
     if (object.type() == ObjectType::kZset) {
-      keyspace_.cold().sorted_sets().note_read(db, key.bytes, reactor_.clock().boot_ns());
+      keyspace_.cold().sorted_sets().note_read(db, key.bytes, reactor_.clock().boot());
     }
     loading_.try_emplace(ref, db, object, *head, keyspace_.limits(),
                          [this, ref] { load_later(ref); });
@@ -235,7 +235,7 @@ void ColdValues::arrived(RecordRef ref) {
 uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays) {
   if (!supported()) return 0;
   constexpr int kStepsPerLook = 16;
-  const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
+  const MonoTime deadline = reactor_.clock().mono() + budget_us * 1us;
   const uint64_t round = keyspace_.cold().rounds();
   const std::function<bool(DbId, Object&)> may_go = [&](DbId db, Object& object) {
     return engine_.on_device(object.ref()) && !pinned_.contains(object.ref()) &&
@@ -245,7 +245,7 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
   uint64_t freed = 0;
   // Pages go first: the middle of a queue is not needed for long, and finding them costs nothing.
   for (uint64_t some = 1; some > 0 && freed < bytes; freed += some) {
-    if (freed > 0 && reactor_.clock().mono_ns() >= deadline_ns) break;
+    if (freed > 0 && reactor_.clock().mono() >= deadline) break;
     some = keyspace_.parts().cool(std::min(bytes - freed, kPagesPerLook));
   }
   // Two rounds and a bit: the first takes the marks of use away.
@@ -253,13 +253,13 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
     for (int i = 0; i < kStepsPerLook && freed < bytes; ++i) {
       freed += keyspace_.cold().cool_some(may_go);
     }
-    if (reactor_.clock().mono_ns() >= deadline_ns) break;
+    if (reactor_.clock().mono() >= deadline) break;
   }
   if (freed < bytes)
     freed += keyspace_.parts().cool_recent(std::min(bytes - freed, 4 * kPagesPerLook));
   constexpr uint32_t kFreedPerLook = 1024;  // elements; the ends of turns free what is left
   while (freed > 0 && keyspace_.garbage().collect(kFreedPerLook)) {
-    if (reactor_.clock().mono_ns() >= deadline_ns) break;
+    if (reactor_.clock().mono() >= deadline) break;
   }
   stats_.cooled_bytes += freed;
   return freed;

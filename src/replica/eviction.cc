@@ -26,7 +26,7 @@ bool by_use(EvictionPolicy policy) {
 uint64_t Eviction::evict(EvictionPolicy policy, Enough enough, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& evicting) {
   constexpr int kStepsPerLook = 16;
-  const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
+  const MonoTime deadline = reactor_.clock().mono() + budget_us * 1us;
   if (exhausted()) fruitful_round_ = rounds_;  // there may be new keys
   uint64_t freed = 0;
   const uint64_t before = evicted_;
@@ -37,7 +37,7 @@ uint64_t Eviction::evict(EvictionPolicy policy, Enough enough, int64_t now_ms, i
     if (std::exchange(sampled, rounds_) != rounds_) find_cutoff(policy);
     step(policy);
     freed += erase_victims(evicting);
-    if (steps % kStepsPerLook == 0 && reactor_.clock().mono_ns() >= deadline_ns) break;
+    if (steps % kStepsPerLook == 0 && reactor_.clock().mono() >= deadline) break;
   }
   shard_.end_own_command("eviction-cycle");
   return freed;

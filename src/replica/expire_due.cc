@@ -135,7 +135,7 @@ uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t bud
   constexpr int kPerEntry = 64;  // erases that share an entry, and a look at the clock
   *more = false;
   if (!shard.accepts_writes() || shard.wants_pause()) return 0;
-  const int64_t deadline_ns = clock.mono_ns() + budget_us * 1000;
+  const MonoTime deadline = clock.mono() + budget_us * 1us;
   uint64_t erased = 0;
   shard.begin_command(now_ms);
   for (int i = 0; i < kDbCount; ++i) {
@@ -146,7 +146,7 @@ uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t bud
       shard.emit(Effect::erase(db, key));
       if (++erased % kPerEntry != 0) continue;
       shard.end_own_command("expire-cycle");
-      if (clock.mono_ns() >= deadline_ns) {
+      if (clock.mono() >= deadline) {
         *more = true;
         return erased;
       }
@@ -161,7 +161,7 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
   constexpr size_t kMaxWaitingSlots = 4;
   *more = false;
   if (!shard.accepts_writes() || shard.wants_pause()) return 0;
-  const int64_t deadline_ns = clock.mono_ns() + budget_us * 1000;
+  const MonoTime deadline = clock.mono() + budget_us * 1us;
   FieldCycle cycle(shard, now_ms, has_room, expired);
   cycle.see_to_fetched();
   for (int i = 0; i < kDbCount; ++i) {
@@ -176,7 +176,7 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
         waiting.push_back(slot_of(hash->key()));
         if (!cycle.fetch(db, *hash) && ++fruitless == kMaxWaitingSlots) break;
       }
-      if (clock.mono_ns() < deadline_ns) continue;
+      if (clock.mono() < deadline) continue;
       *more = true;
       return cycle.deleted();
     }

@@ -23,16 +23,16 @@ void KeptLog::forget(const LogReader& reader) {
 // A member that has not answered this primary lacks at most what the last one had not committed,
 // unless it was away before.
 KeptLog::Wanted KeptLog::wanted() const {
-  constexpr int64_t kSilenceNs = 10'000'000'000;
+  constexpr Duration kSilence = 10s;
   const ReplicaCore& core = shard_.replica()->core();
   const Seq base = core.tail().base().seq;
-  const int64_t now_ns = reactor_.clock().boot_ns();
+  const BootTime now = reactor_.clock().boot();
   Wanted wanted{shard_.snapshots()->log_needed(), UINT64_MAX};
   for (const auto& [reader, behind] : readers_) {
     wanted.by_copies = std::min(wanted.by_copies, behind);
   }
   for (const PeerStatus& peer : core.peer_status()) {
-    const bool follows = peer.state == "replicating" && now_ns - peer.heard_ns < kSilenceNs;
+    const bool follows = peer.state == "replicating" && now - peer.heard_at < kSilence;
     if (follows) wanted.by_copies = std::min(wanted.by_copies, peer.next - 1);
     const Seq has = peer.durable == 0 ? led_from_ : peer.durable;
     if (has >= base && peer.state != "snapshot" && core.role() == Role::kPrimary) {
@@ -58,7 +58,7 @@ bool KeptLog::shorten_to(Seq behind) {
 }
 
 void KeptLog::look(bool at_checkpoint) {
-  constexpr int64_t kLookMs = 100;
+  constexpr Duration kLookInterval = 100ms;
   Engine& engine = shard_.engine();
   const ShardId id = shard_.id();
   const auto fits = [&] {
@@ -73,7 +73,7 @@ void KeptLog::look(bool at_checkpoint) {
                       (shorten_to(by_copies) && (fits() || engine.move_retired_log(id))));
   reactor_.cancel(std::exchange(timer_, 0));
   if (!stays) return release_(retired_);
-  timer_ = reactor_.run_after(kLookMs, [this] {
+  timer_ = reactor_.run_after(kLookInterval, [this] {
     timer_ = 0;
     if (!shard_.failed()) look(false);
   });

@@ -165,7 +165,7 @@ bool LogApplier::has_searched(std::string_view entry, EntryReplay& replay, Statu
 
 void LogApplier::look_again() {
   if (std::exchange(looks_again_, true)) return;
-  host_.reactor.run_after(1, lifetime_.guard([this] {
+  host_.reactor.run_after(1ms, lifetime_.guard([this] {
     looks_again_ = false;
     host_.go_on();
   }));

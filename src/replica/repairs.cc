@@ -11,8 +11,6 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMs = 1'000'000;
-
 std::string shown(std::string_view key) { return std::string(key.substr(0, 64)); }
 
 // A collection that can be made of it, if it is to be one.
@@ -37,7 +35,7 @@ Repairs::Map::iterator Repairs::add(DbId db, std::string_view key, RecordRef ref
   if (fresh || wanted.ref != ref) {
     wanted.ref = ref;
     wanted.from = host_.committed.last.seq;
-    wanted.since_ns = host_.reactor.clock().mono_ns();
+    wanted.since = host_.reactor.clock().mono();
     wanted.answer.reset();
     wanted.slow = false;
     if (fresh) {
@@ -93,7 +91,7 @@ bool Repairs::needed(const Name& name, const Wanted& wanted) const {
 void Repairs::tick_later() {
   if (ticking_) return;
   ticking_ = true;
-  host_.reactor.run_after(kTickMs, lifetime_.guard([this] {
+  host_.reactor.run_after(kTick, lifetime_.guard([this] {
     ticking_ = false;
     tick();
     if (!wanted_.empty() || rewrite_) tick_later();
@@ -101,27 +99,27 @@ void Repairs::tick_later() {
 }
 
 void Repairs::tick() {
-  const int64_t now_ns = host_.reactor.clock().mono_ns();
+  const MonoTime now = host_.reactor.clock().mono();
   size_t questions = 0;
-  for (auto at = wanted_.begin(); at != wanted_.end();) look_at(at++, now_ns, &questions);
+  for (auto at = wanted_.begin(); at != wanted_.end();) look_at(at++, now, &questions);
   if (!rewrite_ || !wanted_.empty() || host_.checkpoint.running()) return;
   rewrite_ = false;
   host_.checkpoint.start();
 }
 
-void Repairs::look_at(Map::iterator at, int64_t now_ns, size_t* questions) {
+void Repairs::look_at(Map::iterator at, MonoTime now, size_t* questions) {
   Wanted& wanted = at->second;
   if (!needed(at->first, wanted)) {
     drop(at);
     return;
   }
-  if (!wanted.slow && now_ns - wanted.since_ns > kPatienceMs * kMs) {
+  if (!wanted.slow && now - wanted.since > from_ms(kPatienceMs)) {
     wanted.slow = true;
     log_error("a damaged record could not be repaired yet; the members are asked again",
               {{"database", at->first.first}, {"key", shown(at->first.second)}});
     run_done(wanted);
   }
-  if (wanted.ask_ns <= now_ns && *questions < kMostAsked) {
+  if (wanted.ask_at <= now && *questions < kMostAsked) {
     ++*questions;
     wanted.answer.reset();  // what did not fit by now is asked for anew
     ask(at->first, wanted);
@@ -140,7 +138,7 @@ void Repairs::ask(const Name& name, Wanted& wanted) {
     members = core.leader() == core.self() ? core.members() : std::vector{core.leader()};
   std::erase(members, core.self());
   const int64_t patience = wanted.slow ? kSlowMs : kAnswerMs;
-  wanted.ask_ns = host_.reactor.clock().mono_ns() + patience * kMs;
+  wanted.ask_at = host_.reactor.clock().mono() + from_ms(patience);
   if (members.empty()) return;
   const Member& to = members[wanted.asked++ % members.size()];
   if (!to.valid()) return;
@@ -230,7 +228,7 @@ void Repairs::take(const Message& message, const RecordIs& is) {
   Wanted& wanted = at->second;
   if (is.state == RecordIs::kInParts) host_.give_up_copy();
   if (is.state == RecordIs::kUnknown || is.state == RecordIs::kInParts) {
-    if (!wanted.slow) wanted.ask_ns = host_.reactor.clock().mono_ns() + kTickMs * kMs;
+    if (!wanted.slow) wanted.ask_at = host_.reactor.clock().mono() + kTick;
     return;
   }
   if (is.at.seq < wanted.from) return;  // P1

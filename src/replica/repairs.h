@@ -105,7 +105,7 @@ class Repairs {
 
  private:
   static constexpr size_t kMostAsked = 64;  // at a time
-  static constexpr int64_t kTickMs = 20;
+  static constexpr Duration kTick = 20ms;
   static constexpr int64_t kAnswerMs = 200;
   static constexpr int64_t kSlowMs = 1000;      // between two questions, when patience has ended
   static constexpr size_t kMostWanted = 65536;  // more: when they are found again
@@ -115,8 +115,8 @@ class Repairs {
     RecordRef ref = 0;
     bool missing = false;
     Seq from = 0;
-    int64_t since_ns = 0;
-    int64_t ask_ns = 0;                      // when to ask the next member
+    MonoTime since = {};
+    MonoTime ask_at = {};                    // when to ask the next member
     size_t asked = 0;                        // questions
     bool slow = false;                       // patience has ended
     std::shared_ptr<const RecordIs> answer;  // waits for the log, or for being applied
@@ -128,7 +128,7 @@ class Repairs {
   Map::iterator add(DbId db, std::string_view key, RecordRef ref);
   void tick_later();
   void tick();
-  void look_at(Map::iterator at, int64_t now_ns, size_t* questions);
+  void look_at(Map::iterator at, MonoTime now, size_t* questions);
   void ask(const Name& name, Wanted& wanted);
   void answer(const Message& message, const GetRecord& get);
   bool is_too_large(const Object& object) const;

@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kTickMs = 20;
+constexpr Duration kTick = 20ms;
 
 // Whether the core may append an entry of its own, or give up the lead because all is committed.
 // For both it has to know of the entries that its owner has gathered in this turn. Even during a
@@ -40,15 +40,15 @@ Replica::Replica(Reactor& reactor, Engine& engine, Random& random, ReplicaOwner&
 void Replica::start(const ReplicaOptions& options, ReplicaState state, Membership members) {
   HF_ASSERT(core_ == nullptr);
   shard_ = options.shard;
-  silent_ns_ = options.silent_ns;
+  silence_ = options.silence;
   logged_ = state.log.last.seq;
   if (options.coordinated) {
-    core_ = std::make_unique<CoordinatedCore>(options, std::move(state), *this, random_, now_ns());
+    core_ = std::make_unique<CoordinatedCore>(options, std::move(state), *this, random_, now());
   } else {
     core_ = std::make_unique<ElectedCore>(options, std::move(state), std::move(members), *this,
-                                          random_, now_ns());
+                                          random_, now());
   }
-  lease_end_ns_ = core_->lease_end_ns();
+  lease_end_ = core_->lease_end();
   tick_later();
 }
 
@@ -56,7 +56,7 @@ void Replica::start(const ReplicaOptions& options, ReplicaState state, Membershi
 void Replica::tick_later() {
   if (ticking_ || failed_ || core_->alone()) return;
   ticking_ = true;
-  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+  reactor_.run_after(kTick, lifetime_.guard([this] {
     ticking_ = false;
     step(Tick{});
     evict_old_entries();
@@ -66,9 +66,9 @@ void Replica::tick_later() {
 
 // Entries that were committed seconds ago are rarely wanted again, and the device has them.
 void Replica::evict_old_entries() {
-  constexpr int64_t kAgeNs = 5000 * ReplicaOptions::kMs;
-  if (now_ns() - aged_ns_ >= kAgeNs) {
-    aged_ns_ = now_ns();
+  constexpr Duration kAgeTime = 5s;
+  if (now() - aged_at_ >= kAgeTime) {
+    aged_at_ = now();
     old_ = std::exchange(aging_, core_->committed().seq);
   }
   if (!followed_) core_->evict_log(old_);
@@ -142,12 +142,12 @@ void Replica::step(const Event& event) {
 void Replica::handle(const Event& event) {
   ReplicaCore::Actions actions;
   const DeviceState device = engine_.device();
-  core_->device_wrote(device.last_write_ns);
+  core_->device_wrote(device.last_write_at);
   if (std::holds_alternative<Tick>(event)) {
     core_->set_full(device.out_of_space && engine_.info().allows(StoreFormat::kOf04));
   }
-  core_->step(event, now_ns(), &actions);
-  lease_end_ns_ = core_->lease_end_ns();
+  core_->step(event, now(), &actions);
+  lease_end_ = core_->lease_end();
   if (std::holds_alternative<SnapshotInstalled>(event)) {
     logged_ = core_->last().seq;
     recalled_ = doubted_ = {};
@@ -213,7 +213,7 @@ bool Replica::hand_over() {
   uint64_t equal = 0;  // that are as good: any of them
   for (const PeerStatus& peer : core_->peer_status()) {
     const bool votes = std::find(members.begin(), members.end(), peer.member) != members.end();
-    const bool heard = now_ns() - peer.heard_ns < silent_ns_;
+    const bool heard = now() - peer.heard_at < silence_;
     const uint64_t rank = hooks_.rank ? hooks_.rank(peer.member.node) : 0;
     const std::tuple merit{core_->nearly_caught_up(peer.member), UINT64_MAX - rank, peer.durable};
     if (!votes || !heard || merit < best) continue;

@@ -67,18 +67,18 @@ class Replica final : public LogSource {
   void propose(LogGroup group, LogSlice slice);
 
   // Fresh readings of the clock, as leases need them.
-  bool holds_lease() const { return lease_end_ns_ == INT64_MAX || now_ns() < lease_end_ns_; }
+  bool holds_lease() const { return lease_end_ == BootTime::max() || now() < lease_end_; }
   // The round that has to confirm what has been read so far; 0 if the lease, which the reader has
   // checked, is trusted. REQUIRES: core().serving().
   uint64_t await_round() { return core_->trusts_lease() ? 0 : core_->await_round(); }
-  bool accepting() const { return core_ != nullptr && core_->accepting(now_ns()); }
+  bool accepting() const { return core_ != nullptr && core_->accepting(now()); }
   // An entry that was committed here five to ten seconds ago. A member that lacks it lags far.
   Seq committed_earlier() const { return old_; }
 
   Result<LogSlice> read_entries(Seq from, uint64_t max_bytes) override;
 
  private:
-  int64_t now_ns() const { return reactor_.clock().boot_ns(); }
+  BootTime now() const { return reactor_.clock().boot(); }
   void tick_later();
   void evict_old_entries();
   void handle(const Event& event);
@@ -96,18 +96,18 @@ class Replica final : public LogSource {
   ReplicaOwner& owner_;
   const ReplicaHooks hooks_;
   ShardId shard_ = 0;
-  int64_t silent_ns_ = 0;  // ReplicaOptions::silent_ns
+  Duration silence_ = 0s;  // ReplicaOptions::silence
   std::unique_ptr<ReplicaCore> core_;
   LogGroup proposed_;         // of the step that runs
   std::deque<Event> events_;  // that came while actions were done
   bool acting_ = false;
-  int64_t aged_ns_ = 0;    // when the next two were last moved on
+  BootTime aged_at_;       // when the next two were last moved on
   Seq aging_ = 0;          // was committed then
   Seq old_ = 0;            // was committed the time before
   bool followed_ = false;  // as LogFollowed says
   bool ticking_ = false;
-  int64_t lease_end_ns_ = ReplicaCore::kNever;  // the core's, asked for once an event
-  Seq logged_ = 0;                              // given to the engine
+  BootTime lease_end_ = ReplicaCore::kNever;  // the core's, asked for once an event
+  Seq logged_ = 0;                            // given to the engine
   LogPosition recalled_, doubted_;
   std::vector<LogPosition> beginnings_;
   Epoch looked_up_ = 0;  // the newest epoch whose beginning was looked for

@@ -47,8 +47,8 @@ class SetAside::Job {
   const std::string& trouble() const { return trouble_; }
 
  private:
-  static constexpr int64_t kWatchMs = 50;
-  static constexpr int64_t kRetryNs = 10'000'000'000;
+  static constexpr Duration kWatchTime = 50ms;
+  static constexpr Duration kRetryTime = 10s;
   static constexpr uint64_t kStepBytes = 1 << 20;  // by which the files grow
 
   uint64_t keys() const {
@@ -62,7 +62,7 @@ class SetAside::Job {
 
   // The node's own store needs room too, so a tenth of the disk, or 1 GiB, has to stay free.
   void watch() {
-    owner_.reactor_.run_after(kWatchMs, lifetime_.guard([this] { watch(); }));
+    owner_.reactor_.run_after(kWatchTime, lifetime_.guard([this] { watch(); }));
     const bool is_wanted = owner_.options_.data_set_aside_s != 0 || name().starts_with(kLostWrites);
     if (!is_wanted || !has_data()) return end({});
     const DiskRoom room = owner_.disk_.room(owner_.options_.data_dir);
@@ -73,7 +73,7 @@ class SetAside::Job {
       fail("the disk has no room for it");
     } else if (room.free_bytes < std::max(reserve, too_little_)) {
       trouble_ = "the disk has no room for it";
-    } else if (owner_.reactor_.clock().mono_ns() >= retry_at_ns_) {
+    } else if (owner_.reactor_.clock().mono() >= retry_at_) {
       free_at_start_ = room.free_bytes;
       start();
     }
@@ -111,7 +111,7 @@ class SetAside::Job {
   void fail(const std::string& why) {
     drop_store();
     trouble_ = why;
-    retry_at_ns_ = owner_.reactor_.clock().mono_ns() + kRetryNs;
+    retry_at_ = owner_.reactor_.clock().mono() + kRetryTime;
   }
 
   // `done_` may destroy the job.
@@ -135,7 +135,7 @@ class SetAside::Job {
   std::unique_ptr<DiskEngine> store_;  // null: nothing is being written
   std::unique_ptr<ShardCopy> copy_;
   std::string trouble_;  // why it waits; empty: it does not
-  int64_t retry_at_ns_ = 0;
+  MonoTime retry_at_;
   uint64_t free_at_start_ = 0;
   uint64_t too_little_ = 0;  // free bytes, as an earlier attempt has shown
   Lifetime lifetime_;
@@ -156,7 +156,7 @@ std::string SetAside::path(const Kept& kept) const {
 
 void SetAside::look_later(int64_t ms) {
   constexpr int64_t kLookMs = 1000, kRemoveMs = 20;
-  reactor_.run_after(ms, lifetime_.guard([this] {
+  reactor_.run_after(from_ms(ms), lifetime_.guard([this] {
     look();
     look_later(removing_ ? kRemoveMs : kLookMs);
   }));

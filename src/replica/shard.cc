@@ -267,7 +267,7 @@ void Shard::stop_serving_spoilt() {
 
 // If no other member can take over, only a new start sets the keyspace right.
 void Shard::hand_over_spoilt(int tries_left) {
-  constexpr int64_t kAgainMs = 100;
+  constexpr Duration kAgain = 100ms;
   if (!spoilt_ || deposed_ || failed()) return;
   if (tries_left == 0) {
     deposed_ = true;
@@ -275,7 +275,7 @@ void Shard::hand_over_spoilt(int tries_left) {
     return;
   }
   if (!replica_->core().hands_over()) replica_->hand_over();
-  reactor_.run_after(kAgainMs,
+  reactor_.run_after(kAgain,
                      lifetime_.guard([this, tries_left] { hand_over_spoilt(tries_left - 1); }));
 }
 
@@ -287,8 +287,8 @@ void Shard::end_entry() {
 void Shard::end_own_command(std::string_view what) {
   const Seq seq = end_command();
   if (seq == 0) return;
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  traces_.wrote({seq, 0, what, now_ns, now_ns, now_ns});
+  const MonoTime now = reactor_.clock().mono();
+  traces_.wrote({seq, 0, what, now, now, now});
 }
 
 // A group costs each member a write, two messages and their wake-ups, however small it is. While
@@ -300,7 +300,7 @@ void Shard::submit(Haste haste) {
   if (haste == Haste::kMayGather && submitted_.size() >= kGroupsOnTheirWay && !pending_.empty() &&
       gathered_bytes() <= kFewBytes) {
     if (submit_timer_ != 0) return;
-    submit_timer_ = reactor_.run_after(1, lifetime_.guard([this] {
+    submit_timer_ = reactor_.run_after(1ms, lifetime_.guard([this] {
       submit_timer_ = 0;
       submit();
     }));
@@ -314,7 +314,7 @@ void Shard::submit(Haste haste) {
   const uint64_t bytes = group.bytes.size();
   submitted_.emplace_back(last_.seq, bytes);
   GroupTrace trace{.first = group.first, .last = group.last, .epoch = epoch_, .bytes = bytes};
-  trace.logged_ns = reactor_.clock().mono_ns();
+  trace.logged_at = reactor_.clock().mono();
   traces_.logged(trace);
   uncommitted_bytes_ += bytes;
   brakes_.wrote(bytes);
@@ -385,7 +385,7 @@ void Shard::committed(const LogPosition& upto) {
     uncommitted_bytes_ -= submitted_.front().second;
     submitted_.pop_front();
   }
-  if (serves_) traces_.committed(upto.seq, reactor_.clock().mono_ns(), reactor_.clock().wall_ms());
+  if (serves_) traces_.committed(upto.seq, reactor_.clock().mono(), reactor_.clock().wall_ms());
   checkpoint_.committed();
   snapshots_->committed();
   reads_->on_applied();
@@ -470,11 +470,11 @@ void Shard::on_committed(const LogPosition& upto) {
 
 void Shard::on_copy(NodeId at, Seq upto) {
   if (!serves_) return;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   if (at == replica_->core().self().node) {
-    traces_.flushed(upto, now_ns);
+    traces_.flushed(upto, now);
   } else {
-    traces_.copied(at, upto, now_ns);
+    traces_.copied(at, upto, now);
   }
 }
 

@@ -47,8 +47,8 @@ Result<std::vector<RecoveredShard>> salvage_store(Engine& engine, ShardId id, co
 // A copy that was given up stays marked as useless until its next checkpoint. If it is refilled
 // from the primary's log, nothing else would start one, and each start would empty it again.
 void unmark_when_trusted(Reactor& reactor, Shard& shard, const std::shared_ptr<const bool>& alive) {
-  constexpr int64_t kPollMs = 20;
-  reactor.run_after(kPollMs, [&reactor, &shard, alive] {
+  constexpr Duration kPollInterval = 20ms;
+  reactor.run_after(kPollInterval, [&reactor, &shard, alive] {
     if (!*alive || shard.replica() == nullptr || shard.snapshots() == nullptr) return;
     if (shard.checkpoint().finished_seq() != 0) return;
     if (shard.replica()->core().trusted() && shard.commit_seq() != 0) shard.checkpoint().start();
@@ -81,7 +81,7 @@ Result<RecoveryReport> open_and_recover(Shard& shard, bool whole) {
 
 Result<RecoveryReport> Shard::recover(const RecoveredShard& own) {
   HF_ASSERT(own.shard == options_.id);
-  const int64_t start_ns = reactor_.clock().mono_ns();
+  const MonoTime start_time = reactor_.clock().mono();
   Status status = load(own);
   if (status.code() == Code::kCorrupt && others_have_it(members_) && !options_.shares_store) {
     const auto emptied = salvage_store(engine_, options_.id, status, Salvage::kEmpty);
@@ -93,7 +93,7 @@ Result<RecoveryReport> Shard::recover(const RecoveredShard& own) {
     }
   }
   if (!status.ok()) return with_advice(status, others_have_it(members_));
-  recovery_.milliseconds = (reactor_.clock().mono_ns() - start_ns) / 1000000;
+  recovery_.milliseconds = (reactor_.clock().mono() - start_time) / 1ms;
   return recovery_;
 }
 
@@ -456,7 +456,7 @@ void Shard::reload() {
               {{"shard", uint64_t{options_.id}}});
   replica_->set_absent(true);
   repairs_->forget();
-  const auto done = [this, began_ns = reactor_.clock().mono_ns()](const Status& status) {
+  const auto done = [this, began_at = reactor_.clock().mono()](const Status& status) {
     reload_.reset();
     if (!status.ok()) {
       log_error("the shard cannot be reloaded", {{"reason", status.message()}});
@@ -464,7 +464,7 @@ void Shard::reload() {
       return;
     }
     log_info("reloaded", {{"shard", uint64_t{options_.id}},
-                          {"ms", (reactor_.clock().mono_ns() - began_ns) / kNsPerMs}});
+                          {"ms", (reactor_.clock().mono() - began_at) / 1ms}});
     deposed_ = false;
     checkpoint_.go_on();
     replica_->set_absent(false);

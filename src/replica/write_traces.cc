@@ -8,22 +8,22 @@ namespace holdfast {
 
 void WriteTraces::logged(GroupTrace group) {
   group.slowest = std::exchange(slowest_, 0);
-  group.received_ns = slowest_received_ns_;
+  group.received_at = slowest_received_at_;
   groups_.push_back(group);
   if (groups_.size() > kGroups) groups_.pop_front();
 }
 
-void WriteTraces::flushed(Seq upto, int64_t now_ns) {
+void WriteTraces::flushed(Seq upto, MonoTime now) {
   for (auto group = groups_.rbegin(); group != groups_.rend(); ++group) {
     if (group->last > upto) continue;
-    if (group->flushed_ns != 0) return;
-    group->flushed_ns = now_ns;
-    const auto took_ns = static_cast<uint64_t>(now_ns - group->logged_ns);
-    if (group->slowest != 0) steps_.flushed.record(took_ns);
+    if (group->flushed_at != MonoTime()) return;
+    group->flushed_at = now;
+    const auto took = static_cast<uint64_t>((now - group->logged_at) / 1ns);
+    if (group->slowest != 0) steps_.flushed.record(took);
   }
 }
 
-void WriteTraces::copied(NodeId backup, Seq upto, int64_t now_ns) {
+void WriteTraces::copied(NodeId backup, Seq upto, MonoTime now) {
   for (auto group = groups_.rbegin(); group != groups_.rend(); ++group) {
     if (group->last > upto) continue;
     const auto place = std::ranges::find_if(group->copies, [backup](const GroupTrace::Copy& copy) {
@@ -31,15 +31,15 @@ void WriteTraces::copied(NodeId backup, Seq upto, int64_t now_ns) {
     });
     // Known already, or no place for it: and so of all before.
     if (place == group->copies.end() || place->node == backup) return;
-    *place = {backup, now_ns};
+    *place = {backup, now};
   }
 }
 
-void WriteTraces::committed(Seq upto, int64_t now_ns, int64_t wall_ms) {
+void WriteTraces::committed(Seq upto, MonoTime now, int64_t wall_ms) {
   for (auto group = groups_.rbegin(); group != groups_.rend(); ++group) {
     if (group->last > upto) continue;
-    if (group->committed_ns != 0) return;
-    group->committed_ns = now_ns;
+    if (group->committed_at != MonoTime()) return;
+    group->committed_at = now;
     note_times(*group);
     keep_if_slow(*group, wall_ms);
   }
@@ -47,12 +47,12 @@ void WriteTraces::committed(Seq upto, int64_t now_ns, int64_t wall_ms) {
 
 void WriteTraces::note_times(const GroupTrace& group) {
   if (group.slowest == 0) return;
-  const auto between = [](int64_t from_ns, int64_t to_ns) {
-    return static_cast<uint64_t>(std::max<int64_t>(0, to_ns - from_ns));
+  const auto between = [](MonoTime from, MonoTime to) {
+    return static_cast<uint64_t>(std::max<int64_t>(0, (to - from) / 1ns));
   };
-  commit_ns_.record(between(group.received_ns, group.committed_ns));
-  steps_.logged.record(between(group.received_ns, group.logged_ns));
-  steps_.committed.record(between(group.logged_ns, group.committed_ns));
+  commit_times_.record(between(group.received_at, group.committed_at));
+  steps_.logged.record(between(group.received_at, group.logged_at));
+  steps_.committed.record(between(group.logged_at, group.committed_at));
 }
 
 void WriteTraces::forget_writes() {
@@ -92,7 +92,7 @@ void WriteTraces::keep_if_slow(const GroupTrace& group, int64_t wall_ms) {
   if (slower_than_us_ < 0 || most_slow_ == 0) return;
   const WriteTrace* slowest = write(group.slowest);
   if (slowest == nullptr) return;
-  if (group.committed_ns - slowest->received_ns < slower_than_us_ * 1000) return;
+  if (group.committed_at - slowest->received_at < slower_than_us_ * 1us) return;
   slow_.push_front({wall_ms, *slowest, group});
   if (slow_.size() > most_slow_) slow_.pop_back();
 }

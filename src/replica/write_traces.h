@@ -4,7 +4,7 @@
 // A write is traced by itself until it is applied. From then on it shares its way with all entries
 // of its turn, which go to the log, to the backups and into the commit as one group.
 //
-// Times: nanoseconds of Clock::mono_ns(); 0: it has not happened.
+// A step that has not happened has no time.
 // Threads: the reactor's.
 #pragma once
 
@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "base/types.h"
 #include "replica/consensus/view.h"
@@ -26,27 +27,27 @@ struct WriteTrace {
   Seq seq = 0;
   uint64_t client = 0;       // 0: the server itself
   std::string_view command;  // its full name, of the server's table or a literal
-  int64_t received_ns = 0;
-  int64_t started_ns = 0;
-  int64_t applied_ns = 0;
+  MonoTime received_at = {};
+  MonoTime started_at = {};
+  MonoTime applied_at = {};
 };
 
 struct GroupTrace {
   struct Copy {
     NodeId node = 0;
-    int64_t at_ns = 0;
+    MonoTime at = {};
   };
   static constexpr size_t kMaxCopies = 6;
 
   Seq first = 0, last = 0;
   Seq slowest = 0;  // of its writes, the one that was received first; 0: none was a client's
-  int64_t received_ns = 0;  // that one
+  MonoTime received_at = {};  // that one
   Epoch epoch = 0;
   uint64_t bytes = 0;
-  int64_t logged_ns = 0;                     // handed to the engine and the backups
-  int64_t flushed_ns = 0;                    // on this node's media
+  MonoTime logged_at = {};                   // handed to the engine and the backups
+  MonoTime flushed_at = {};                  // on this node's media
   std::array<Copy, kMaxCopies> copies = {};  // on those of backups, in the order of arrival
-  int64_t committed_ns = 0;
+  MonoTime committed_at = {};
 };
 
 // A write that took longer than it should, from its arrival to its commit.
@@ -54,7 +55,7 @@ struct SlowWrite {
   int64_t wall_ms = 0;  // when it was committed
   WriteTrace write;
   GroupTrace group;
-  int64_t took_ns() const { return group.committed_ns - write.received_ns; }
+  Duration took() const { return group.committed_at - write.received_at; }
 };
 
 // A transaction or script that failed and was undone. The log has only an empty entry of it.
@@ -86,7 +87,7 @@ class WriteTraces {
     if (!writes_.empty()) {
       WriteTrace& newest = writes_[(oldest_ == 0 ? writes_.size() : oldest_) - 1];
       if (newest.seq == trace.seq) {
-        newest.applied_ns = trace.applied_ns;
+        newest.applied_at = trace.applied_at;
         return;
       }
     }
@@ -96,21 +97,21 @@ class WriteTraces {
       writes_[oldest_] = trace;
       oldest_ = (oldest_ + 1) % kWrites;
     }
-    if (slowest_ != 0 && trace.received_ns >= slowest_received_ns_) return;
+    if (slowest_ != 0 && trace.received_at >= slowest_received_at_) return;
     slowest_ = trace.seq;
-    slowest_received_ns_ = trace.received_ns;
+    slowest_received_at_ = trace.received_at;
   }
-  // All writes since the last group. Times but logged_ns are still to come.
+  // All writes since the last group. Times but logged_at are still to come.
   void logged(GroupTrace group);
   // Everything up to there is on that medium.
-  void flushed(Seq upto, int64_t now_ns);
-  void copied(NodeId backup, Seq upto, int64_t now_ns);
-  void committed(Seq upto, int64_t now_ns, int64_t wall_ms);
+  void flushed(Seq upto, MonoTime now);
+  void copied(NodeId backup, Seq upto, MonoTime now);
+  void committed(Seq upto, MonoTime now, int64_t wall_ms);
   // Other entries are going to get the numbers of some.
   void forget_writes();
 
   // Nanoseconds from the arrival of each group's slowest write to its commit, since the start.
-  const Histogram& commit_ns() const { return commit_ns_; }
+  const Histogram& commit_times() const { return commit_times_; }
   const StepTimes& steps() const { return steps_; }
 
   // Null: not known any more, or not this primary's.
@@ -136,11 +137,11 @@ class WriteTraces {
   std::vector<WriteTrace> writes_;  // a ring when it is full
   size_t oldest_ = 0;
   Seq slowest_ = 0;  // since the last group
-  int64_t slowest_received_ns_ = 0;
+  MonoTime slowest_received_at_;
   std::deque<GroupTrace> groups_;  // oldest first
   std::deque<SlowWrite> slow_;
   std::deque<UndoneWrite> undone_;
-  Histogram commit_ns_;
+  Histogram commit_times_;
   StepTimes steps_;
   int64_t slower_than_us_ = -1;
   uint64_t most_slow_ = 0;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "resp/command_table.h"
 
@@ -18,9 +19,9 @@ class CallStats {
   struct OfCommand {
     uint64_t calls = 0;
     uint64_t nanoseconds = 0;
-    uint64_t rejected = 0;                  // refused before it ran
-    uint64_t failed = 0;                    // ran and answered an error
-    std::unique_ptr<Histogram> latency_ns;  // made at the first call
+    uint64_t rejected = 0;               // refused before it ran
+    uint64_t failed = 0;                 // ran and answered an error
+    std::unique_ptr<Histogram> latency;  // made at the first call
   };
 
   explicit CallStats(const CommandTable& table) : commands_(table.id_count()) {}
@@ -28,12 +29,13 @@ class CallStats {
   OfCommand& of(const Command& command) { return commands_[command.id]; }
   const OfCommand& of(const Command& command) const { return commands_[command.id]; }
   // It ran for so long.
-  void ran(const Command& command, uint64_t nanoseconds) {
+  void ran(const Command& command, Duration took) {
+    const auto nanoseconds = static_cast<uint64_t>(took / 1ns);
     OfCommand& stats = of(command);
     ++stats.calls;
     stats.nanoseconds += nanoseconds;
-    if (stats.latency_ns == nullptr) stats.latency_ns = std::make_unique<Histogram>();
-    stats.latency_ns->record(nanoseconds);
+    if (stats.latency == nullptr) stats.latency = std::make_unique<Histogram>();
+    stats.latency->record(nanoseconds);
   }
 
   // An error reply whose first word that was.

@@ -194,7 +194,7 @@ void ClientConn::on_readable() {
 
 void ClientConn::refuse_tls() {
   const Address& from = conn_->peer();
-  if (clients_.refused_tls.may_say(from.host, clients_.clock().mono_ns())) {
+  if (clients_.refused_tls.may_say(from.host, clients_.clock().mono())) {
     log_warning("client closed: it speaks TLS, and there is no certificate; set tls.cert_file",
                 {{"client", id_}, {"address", from.to_string()}});
   }

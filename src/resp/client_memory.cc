@@ -80,7 +80,7 @@ void ClientMemory::relieve() {
     if (!waiting_.empty() && floods(2)) close_slowest(large);
     slows_publishers_ = std::ranges::any_of(large, is_flooded_subscriber);
     rests_ = sum_.all > limit();
-    if (rests_) reactor_.run_after(kRestMs, lifetime_.guard([this] { rests_ = false; }));
+    if (rests_) reactor_.run_after(from_ms(kRestMs), lifetime_.guard([this] { rests_ = false; }));
   }
   if (!floods(1)) slowed_ms_ = 0;
   unchecked_flood_ = std::min(unchecked_flood_, flood());

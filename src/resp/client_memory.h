@@ -122,7 +122,7 @@ class ClientMemory {
   // To be called once a turn. `awaited`: a request waits for that room.
   void look_at_replies(bool awaited) {
     const bool held_up = awaited && lacks_room_for_replies();
-    unread_->look(limit(), held_up, held_up ? reactor_.clock().mono_ns() / kNsPerMs : 0);
+    unread_->look(limit(), held_up, held_up ? reactor_.clock().mono().time_since_epoch() / 1ms : 0);
   }
 
   // A flooded subscriber was sent more.

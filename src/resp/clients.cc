@@ -8,15 +8,15 @@
 
 namespace holdfast {
 
-void ClientStats::sample(int64_t now_ns, uint64_t commands) {
-  const double seconds = double(now_ns - sampled_ns_) / 1e9;
+void ClientStats::sample(MonoTime now, uint64_t commands) {
+  const double seconds = to_seconds(now - sampled_at_);
   if (seconds < 1) return;
-  if (sampled_ns_ != 0) {
+  if (sampled_at_ != MonoTime()) {
     ops_per_second = double(commands - sampled_commands_) / seconds;
     input_kbps = double(input_bytes - sampled_input_) / seconds / 1024;
     output_kbps = double(output_bytes - sampled_output_) / seconds / 1024;
   }
-  sampled_ns_ = now_ns;
+  sampled_at_ = now;
   sampled_commands_ = commands;
   sampled_input_ = input_bytes;
   sampled_output_ = output_bytes;

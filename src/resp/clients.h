@@ -39,10 +39,10 @@ struct ClientStats {
 
   // Over the last second. sample() is called several times a second, with the commands so far.
   double ops_per_second = 0, input_kbps = 0, output_kbps = 0;
-  void sample(int64_t now_ns, uint64_t commands);
+  void sample(MonoTime now, uint64_t commands);
 
  private:
-  int64_t sampled_ns_ = 0;
+  MonoTime sampled_at_;
   uint64_t sampled_commands_ = 0, sampled_input_ = 0, sampled_output_ = 0;
 };
 

@@ -65,7 +65,7 @@ void Front::every_100ms(int64_t now_ms) {
   clients_.memory().count_all();
   for (const auto& [id, client] : clients_.all()) client->check_limits(now_ms);
   if (pause_.until_ms != 0 && !paused(now_ms)) end_pause();
-  clients_.stats.sample(clients_.clock().mono_ns(), stats_.commands_processed);
+  clients_.stats.sample(clients_.clock().mono(), stats_.commands_processed);
 }
 
 // --- the checks of a request ---

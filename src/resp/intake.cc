@@ -19,7 +19,7 @@ bool Intake::fits(const Sender& sender) const {
 }
 
 void Intake::claim(Sender& sender, uint64_t bytes) {
-  sender.heard_ns_ = clock_.mono_ns();
+  sender.heard_at_ = clock_.mono();
   if (bytes < sender.wanted_) return;
   if (sender.ticket_ == 0) sender.ticket_ = ++last_ticket_;
   sender.wanted_ = 2 * bytes;
@@ -32,7 +32,7 @@ void Intake::grant(Sender& sender) {
   HF_ASSERT(sender.waits_for_intake());
   granted_bytes_ += sender.wanted_ - sender.granted_;
   sender.granted_ = sender.wanted_;
-  sender.heard_ns_ = clock_.mono_ns();
+  sender.heard_at_ = clock_.mono();
   granted_[sender.ticket_] = &sender;
   waiting_.erase(sender.ticket_);
 }
@@ -53,31 +53,31 @@ void Intake::release(Sender& sender) {
 void Intake::grant_in_order() {
   while (!waiting_.empty() && fits(*waiting_.begin()->second)) let_in(*waiting_.begin()->second);
   if (waiting_.empty()) return;
-  const int64_t now_ns = clock_.mono_ns();
-  choose_exempt(now_ns);
-  if (now_ns - looked_ns_ >= kNsPerSecond) close_silent(now_ns);
+  const MonoTime now = clock_.mono();
+  choose_exempt(now);
+  if (now - looked_at_ >= 1s) close_silent(now);
 }
 
-void Intake::choose_exempt(int64_t now_ns) {
-  constexpr int64_t kShortSilenceNs = 50 * kNsPerMs;
-  const bool is_late = now_ns - exempt_since_ns_ >= kNsPerSecond;
+void Intake::choose_exempt(MonoTime now) {
+  constexpr Duration kShortSilence = 50ms;
+  const bool is_late = now - exempt_since_ >= 1s;
   if (exempt_ != nullptr && !is_late &&
-      !(exempt_->is_awaited() && now_ns - exempt_->heard_ns_ >= kShortSilenceNs)) {
+      !(exempt_->is_awaited() && now - exempt_->heard_at_ >= kShortSilence)) {
     return;
   }
   exempt_was_newest_ = exempt_ != nullptr && !exempt_was_newest_;
   exempt_ = exempt_was_newest_ ? waiting_.rbegin()->second : waiting_.begin()->second;
-  exempt_since_ns_ = now_ns;
+  exempt_since_ = now;
   let_in(*exempt_);
 }
 
-void Intake::close_silent(int64_t now_ns) {
-  constexpr int64_t kSilentNs = 10 * kNsPerSecond;
-  looked_ns_ = now_ns;
+void Intake::close_silent(MonoTime now) {
+  constexpr Duration kSilentTime = 10s;
+  looked_at_ = now;
   std::vector<Sender*> silent;
   for (const auto& [ticket, sender] : granted_) {
     const bool reads = sender->is_awaited() && !sender->waits_for_intake();
-    if (reads && now_ns - sender->heard_ns_ > kSilentNs) silent.push_back(sender);
+    if (reads && now - sender->heard_at_ > kSilentTime) silent.push_back(sender);
   }
   for (Sender* sender : silent) {
     sender->evict("it has stopped in the middle of a large request, and others wait for its room");

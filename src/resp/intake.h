@@ -45,7 +45,7 @@ class Intake {
     friend class Intake;  // The claim is kept here, so that it needs no lookup.
     uint64_t ticket_ = 0;
     uint64_t wanted_ = 0, granted_ = 0;  // bytes
-    int64_t heard_ns_ = 0;
+    MonoTime heard_at_ = {};
   };
 
   // Both outlive the object.
@@ -64,8 +64,8 @@ class Intake {
   void grant(Sender& sender);
   void grant_in_order();
   void let_in(Sender& sender);
-  void choose_exempt(int64_t now_ns);
-  void close_silent(int64_t now_ns);
+  void choose_exempt(MonoTime now);
+  void close_silent(MonoTime now);
 
   Clock& clock_;
   const Options& options_;
@@ -73,7 +73,7 @@ class Intake {
   uint64_t granted_bytes_ = 0;
   uint64_t last_ticket_ = 0;
   Sender* exempt_ = nullptr;
-  int64_t exempt_since_ns_ = 0, looked_ns_ = 0;
+  MonoTime exempt_since_, looked_at_;
   bool exempt_was_newest_ = false;
 };
 

@@ -232,7 +232,7 @@ bool LuaMachine::run_alone(int64_t limit_ms, Code code) {
 void LuaMachine::begin_alone(int64_t limit_ms, Code code) {
   constexpr int64_t kMostInstructionsPerMs = 2'000'000;
   HF_ASSERT(limit_ms > 0);
-  alone_until_ns_ = code == Code::kNew ? limits_.clock.mono_ns() + limit_ms * kNsPerMs : 0;
+  alone_until_ = code == Code::kNew ? limits_.clock.mono() + from_ms(limit_ms) : MonoTime();
   alone_hooks_left_ =
       code == Code::kNew ? 0 : limit_ms * kMostInstructionsPerMs / kHookInstructions;
   lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
@@ -240,7 +240,8 @@ void LuaMachine::begin_alone(int64_t limit_ms, Code code) {
 
 void LuaMachine::end_alone() {
   lua_sethook(lua_, nullptr, 0, 0);
-  alone_until_ns_ = alone_hooks_left_ = 0;
+  alone_until_ = {};
+  alone_hooks_left_ = 0;
 }
 
 void LuaMachine::hook(lua_State* lua, lua_Debug*) {
@@ -255,7 +256,7 @@ void LuaMachine::interrupt(lua_State* lua) {
   std::string_view error = host_ == nullptr ? "" : host_->interrupt();
   if (alone_hooks_left_ > 1) --alone_hooks_left_;
   if (alone_hooks_left_ == 1 ||
-      (alone_until_ns_ != 0 && limits_.clock.mono_ns() >= alone_until_ns_)) {
+      (alone_until_ != MonoTime() && limits_.clock.mono() >= alone_until_)) {
     error = "FUNCTION LOAD timeout";
   }
   if (error.empty()) return;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "resp/protocol/output.h"
 #include "resp/protocol/reply_writer.h"
 #include "script/host.h"
@@ -91,7 +92,7 @@ class LuaMachine {
   ScriptHost* host_ = nullptr;        // while a script runs
   const CallSites* sites_ = nullptr;  // of that script
   // In compile() and run_alone(), one of these is the limit, and the other is 0.
-  int64_t alone_until_ns_ = 0;
+  MonoTime alone_until_;
   int64_t alone_hooks_left_ = 0;
 
   // Of redis.call, kept from call to call.

@@ -37,12 +37,12 @@ Shard* Admission::find_full_log(uint64_t client, const Route& route, bool grows)
   return found == shards_.all().end() ? nullptr : *found;
 }
 
-void Admission::enter(uint64_t client, int64_t since_ns, BlockReason wait, Shard* shard) {
+void Admission::enter(uint64_t client, MonoTime since, BlockReason wait, Shard* shard) {
   HF_ASSERT(waits_in_line(wait) && (wait == BlockReason::kLog) == (shard != nullptr));
   auto line = std::ranges::find_if(
       lines_, [&](const Line& each) { return each.wait == wait && each.shard == shard; });
   if (line == lines_.end()) line = lines_.insert(line, {wait, shard});
-  line->clients.emplace(since_ns, client);
+  line->clients.emplace(since, client);
   has_full_ = has_full_ || wait == BlockReason::kLog;
   awaited_[static_cast<size_t>(wait)] = true;
 }
@@ -70,11 +70,11 @@ void Admission::run_first(Line& line) {
 }
 
 void Admission::admit() {
-  constexpr int64_t kLeastNs = 1000;  // The turn ends even if clients only go back into line.
+  constexpr Duration kLeastTime = 1us;  // The turn ends even if clients only go back into line.
   if (lines_.empty()) return;
   look();
-  spent_ns_ = 0;
-  while (spent_ns_ <= kTurnNs) {
+  spent_ = 0s;
+  while (spent_ <= kTurnTime) {
     Line* oldest = nullptr;
     for (Line& line : lines_) {
       if (!is_open(line)) continue;
@@ -82,7 +82,7 @@ void Admission::admit() {
     }
     if (oldest == nullptr) return;
     run_first(*oldest);
-    spent_ns_ += kLeastNs;
+    spent_ += kLeastTime;
   }
 }
 
@@ -92,7 +92,7 @@ void Admission::admit_while_busy() {
 }
 
 void Admission::turn_end() {
-  spent_ns_ = 0;
+  spent_ = 0s;
   look();
   clients_.look_at_replies(is_awaited(BlockReason::kReaders));
   const auto opens = [this](const Line& line) { return is_open(line); };

@@ -2,7 +2,7 @@
 // is more to do than the server can take.
 //
 // Overload has to end in the clients' sockets, before it makes a node look dead:
-//   A1  a turn runs commands for about kTurnNs, and then lets timers and other nodes be heard.
+//   A1  a turn runs commands for about kTurnTime, and then lets timers and other nodes be heard.
 //   A2  clients stop writing to a shard when this turn's group has an eighth of the node's
 //       backlog, or when the shard's share of that waits for the majority or the own device. The
 //       backlog is 32 MB, or an eighth of a smaller log.
@@ -51,12 +51,13 @@ class Admission {
         host_(std::move(host)),
         backlog_bytes_(std::min<uint64_t>(32 << 20, options.engine_wal_bytes / 8)) {}
 
-  // Whether the client's next request has to wait for another turn. `spent_ns`: on those before it.
-  bool turn_is_over(uint64_t client, int64_t spent_ns) const {
-    return spent_ns_ + spent_ns > kTurnNs ||
+  // Whether the client's next request has to wait for another turn. `time_spent`: on those before
+  // it.
+  bool turn_is_over(uint64_t client, Duration time_spent) const {
+    return spent_ + time_spent > kTurnTime ||
            (is_awaited(BlockReason::kTurn) && client != admitted_);
   }
-  void spent(int64_t ns) { spent_ns_ += ns; }
+  void spent(Duration time) { spent_ += time; }
   // The shard for whose log a command that may write has to wait, or null. `grows`: it is refused
   // if the device is full, and then need not wait.
   Shard* full_log(uint64_t client, const Route& route, bool grows) const {
@@ -91,8 +92,8 @@ class Admission {
     if (shard->failed()) return errors::kLogFailed;
     return device.removed ? errors::kStoreRemoved : std::string_view();
   }
-  // The client is blocked, with a request that was read at `since_ns`.
-  void enter(uint64_t client, int64_t since_ns, BlockReason wait, Shard* shard = nullptr);
+  // The client is blocked, with a request that was read at `since`.
+  void enter(uint64_t client, MonoTime since, BlockReason wait, Shard* shard = nullptr);
 
   // Before the entries of the turn are submitted, and after that.
   void admit();
@@ -101,13 +102,13 @@ class Admission {
   void admit_while_busy();
 
  private:
-  static constexpr int64_t kTurnNs = 25'000'000;
+  static constexpr Duration kTurnTime = 25ms;
   static constexpr uint64_t kLooks = 512;  // A turn may add one part in so many without a look.
 
   struct Line {
     BlockReason wait;
     Shard* shard;
-    std::set<std::pair<int64_t, uint64_t>> clients = {};  // by the age of their requests
+    std::set<std::pair<MonoTime, uint64_t>> clients = {};  // by the age of their requests
   };
 
   Shard* find_full_log(uint64_t client, const Route& route, bool grows) const;
@@ -132,7 +133,7 @@ class Admission {
   // There is a line for that reason, other than kLog.
   std::array<bool, static_cast<size_t>(BlockReason::kReaders) + 1> awaited_ = {};
   uint64_t admitted_ = 0;  // the client that is being run
-  int64_t spent_ns_ = 0;
+  Duration spent_ = 0s;
 };
 
 }  // namespace holdfast

@@ -14,14 +14,14 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLookEveryNs = 10'000'000;
+constexpr Duration kLookEvery = 10ms;
 
 }  // namespace
 
 void Server::serve_while_busy(Session& caller) {
-  const int64_t now_ns = clock().mono_ns();
-  if (now_ns - served_while_busy_ns_ < kLookEveryNs) return;
-  served_while_busy_ns_ = now_ns;
+  const MonoTime now = clock().mono();
+  if (now - served_while_busy_at_ < kLookEvery) return;
+  served_while_busy_at_ = now;
   // The caller's request lies in the shared buffers.
   auto buffer = std::exchange(front_.clients().read_buffer,
                               std::make_unique<char[]>(Clients::kReadBufferBytes));

@@ -8,7 +8,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kSliceNs = 1'000'000;
+constexpr Duration kSlice = 1ms;
 constexpr int64_t kMostJoined = 50;  // slices in one turn
 constexpr int64_t kRestMs = 3;
 constexpr int kStepsInSlice = 4096;  // Time stands still within the turn of a simulation.
@@ -42,33 +42,33 @@ void Compaction::start() {
   for (const Shard* shard : shards_.all()) walks_.push_back({shard->id()});
   at_start_ = usage_();
   seen_bytes_ = freed_bytes_ = 0;
-  rests_ns_ = reactor_.clock().mono_ns();
+  rests_since_ = reactor_.clock().mono();
   slabs::begin_pass();
   reactor_.post(lifetime_.guard([this] { slice(); }));
 }
 
 void Compaction::slice() {
-  const int64_t start_ns = reactor_.clock().mono_ns();
+  const MonoTime start_time = reactor_.clock().mono();
   const int64_t slices =
-      behind_ ? std::clamp((start_ns - rests_ns_) / kSliceNs, int64_t{1}, kMostJoined) : 1;
+      behind_ ? std::clamp((start_time - rests_since_) / kSlice, int64_t{1}, kMostJoined) : 1;
   const int64_t most_steps = options_.compacts_eagerly ? kEagerSteps : slices * kStepsInSlice;
   slabs::begin_slice(options_.compacts_eagerly);
-  int64_t took_ns = 0;
-  for (int steps = 0; steps < most_steps && took_ns < slices * kSliceNs && step(); ++steps) {
-    took_ns = reactor_.clock().mono_ns() - start_ns;
+  Duration took = 0s;
+  for (int steps = 0; steps < most_steps && took < slices * kSlice && step(); ++steps) {
+    took = reactor_.clock().mono() - start_time;
   }
   const slabs::Slice done = slabs::end_slice();
-  rests_ns_ = start_ns + took_ns;
+  rests_since_ = start_time + took;
   seen_bytes_ += done.seen_bytes;
   freed_bytes_ += done.freed_bytes;
   stats_.blocks_moved += done.moved;
   stats_.blocks_left += done.left;
-  stats_.longest_compaction_us = std::max(stats_.longest_compaction_us, took_ns / 1000);
+  stats_.longest_compaction_us = std::max(stats_.longest_compaction_us, took / 1us);
   if (walks_.empty()) return end();
   keep_pace();
   const auto next = lifetime_.guard([this] { slice(); });
   if (behind_) return reactor_.post(next);
-  reactor_.run_after(options_.compacts_eagerly ? kEagerRestMs : kRestMs, next);
+  reactor_.run_after(from_ms(options_.compacts_eagerly ? kEagerRestMs : kRestMs), next);
 }
 
 // False: the pass is through.

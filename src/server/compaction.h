@@ -78,7 +78,7 @@ class Compaction {
   uint64_t seen_bytes_ = 0, freed_bytes_ = 0;  // by this pass
   uint64_t stuck_bytes_ = 0;                   // unused room that the last pass could not free
   uint64_t used_ = 0;
-  int64_t rests_ns_ = 0;  // since when the pass has not worked
+  MonoTime rests_since_;  // since when the pass has not worked
   Lifetime lifetime_;
 };
 

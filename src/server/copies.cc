@@ -35,16 +35,15 @@ std::vector<Copy> connected_copies(Server& server) {
   std::vector<Copy> copies;
   const Shard* shard = server.shards().first();
   if (shard == nullptr) return copies;
-  const int64_t now_ns = server.clock().boot_ns();
+  const BootTime now = server.clock().boot();
   for (const PeerStatus& peer : shard->replica()->core().peer_status()) {
     if (!is_linked(server, peer.member)) continue;
     const Address at = client_address(server, peer.member.node);
-    copies.push_back(
-        {.host = at.host,
-         .port = at.port,
-         .state = peer.state == "replicating" ? "online" : "wait_bgsave",
-         .seq = peer.durable,
-         .silent_s = peer.heard_ns > 0 ? (now_ns - peer.heard_ns) / kNsPerSecond : -1});
+    copies.push_back({.host = at.host,
+                      .port = at.port,
+                      .state = peer.state == "replicating" ? "online" : "wait_bgsave",
+                      .seq = peer.durable,
+                      .silent_s = peer.heard_at > BootTime() ? (now - peer.heard_at) / 1s : -1});
   }
   for (const Followers::Connected& one : server.followers().connected()) {
     copies.push_back({.host = one.host(),

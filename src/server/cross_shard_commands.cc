@@ -17,12 +17,12 @@ namespace {
 
 Obstacle obstacle_to_script(const Session& session, Server& server, const Route& route,
                             const Command& command, std::span<const std::string_view> args, int db,
-                            int64_t came_ns) {
+                            MonoTime came_at) {
   const uint32_t flags = script_flags(server, route.shard, command, args);
   // Few scripts need more than their own slot, so a transaction that has stalled must not stop them
   // all.
   const auto unless_stalled = [&server](const Obstacle& found) {
-    return found && !found.holder->overdue(server.clock().mono_ns()) ? found : Obstacle();
+    return found && !found.holder->overdue(server.clock().mono()) ? found : Obstacle();
   };
   const bool any_slot = (flags & kScriptAllowCrossSlotKeys) != 0;
   const bool keyless = route.keyless || route.slot == Route::kNoSlot;
@@ -38,7 +38,7 @@ Obstacle obstacle_to_script(const Session& session, Server& server, const Route&
   }
   // A script without keys may choose any slot. Usually it can start over if that slot has a lock.
   const bool any_key = keyless && (any_slot || session.in_multi || !session.may_span_shards());
-  if (any_key || db == 0) found = obstacle_to_all_keys(server.shards(), any_key, came_ns);
+  if (any_key || db == 0) found = obstacle_to_all_keys(server.shards(), any_key, came_at);
   if (!found || !(any_key || ScriptRun::may_use_all_keys(session, server.shards()))) return {};
   return unless_stalled(found);
 }
@@ -113,9 +113,9 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
   const auto look = [&](const Command& each, std::span<const std::string_view> words, int db) {
     if (found || !each.arity_ok(words.size())) return;
     if (!each.has(kNoMandatoryKeys)) {
-      found = find_obstacle(server_.shards(), db, each, words, now_ms, request.came_ns);
+      found = find_obstacle(server_.shards(), db, each, words, now_ms, request.came_at);
     } else {
-      found = obstacle_to_script(*this, server_, route, each, words, db, request.came_ns);
+      found = obstacle_to_script(*this, server_, route, each, words, db, request.came_at);
     }
   };
   const Transaction* queue = queue_of(command);
@@ -127,17 +127,17 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
 // The clients of a gateway share its connection, so it is refused as soon as the lock is overdue.
 Session::Lock Session::lock_before(const Command& command, const ParsedRequest& parsed,
                                    const Route& route) {
-  constexpr int64_t kPatienceNs = 5 * kNsPerSecond;
-  const int64_t now_ns = server_.clock().mono_ns();
+  constexpr Duration kPatience = 5s;
+  const MonoTime now = server_.clock().mono();
   const Obstacle found = obstacle(command, args_of(parsed), route);
   if (!found) return Lock::kNone;
   if (parsed.traced) request.traced_lock = found.holder->attempt;
-  if (!found.holder->overdue(now_ns)) {
+  if (!found.holder->overdue(now)) {
     found.shard->locks().hold_back(found.slots);
     return Lock::kAwaited;
   }
   if (counts_keys(command)) return Lock::kNone;
-  return of_gateway() || now_ns - request.came_ns > kPatienceNs ? Lock::kOverdue : Lock::kAwaited;
+  return of_gateway() || now - request.came_at > kPatience ? Lock::kOverdue : Lock::kAwaited;
 }
 
 void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
@@ -173,8 +173,8 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
   executor.begin(context, route, 0);
   const bool decided = decide_group(spanning->group(), number);
   if (decided) take_decision(*spanning, number, traced);
-  const int64_t now_ns = server_.clock().mono_ns();
-  const CallTimes times{request.came_ns, now_ns, now_ns};
+  const MonoTime now = server_.clock().mono();
+  const CallTimes times{request.came_at, now, now};
   const CommitPoint wrote = executor.end(context, route, times);
   if (decided) {
     // No shard knows which keys the client has read.
@@ -187,7 +187,7 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     traced ? trace_reply(context, wrote, times, start, spanning->id())
            : finish_reply(context, start);
   } else {
-    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
     refuse(&command, spanning->error());
   }
   settle_pushes();

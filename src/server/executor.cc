@@ -52,8 +52,8 @@ CommitPoint Executor::end(CommandContext& context, const Route& route, const Cal
     const Seq seq = shard.end_command();
     if (seq == 0) return;
     context.observe(shard, seq);
-    shard.traces().wrote({seq, context.client.id(), context.command.full_name, times.received_ns,
-                          times.started_ns, times.applied_ns});
+    shard.traces().wrote({seq, context.client.id(), context.command.full_name, times.received_at,
+                          times.started_at, times.applied_at});
     wrote = {&shard, seq};
   };
   if (!route.everywhere) {
@@ -78,19 +78,19 @@ uint64_t Executor::spare_memory() const {
 
 [[gnu::always_inline]] inline void Executor::record_call(CommandContext& context,
                                                          const ReplyWriter::Mark& start,
-                                                         int64_t took_ns) {
+                                                         Duration took) {
   const Command& command = context.command;
   // TAG and WITHIN belong to the command behind them.
   const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
   if (!is_prefix) ++stats_.commands_processed;
-  stats_.calls.ran(command, static_cast<uint64_t>(took_ns));
+  stats_.calls.ran(command, took);
   // Errors of nested commands are theirs.
   if (context.reply.error_count() - start.errors > context.nested_errors()) {
     count_failure(context, start);
   }
   if (options_.latency_threshold_ms > 0) {
     latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
-                    took_ns / 1'000'000, options_.latency_threshold_ms);
+                    took / 1ms, options_.latency_threshold_ms);
   }
 }
 
@@ -107,11 +107,11 @@ uint64_t Executor::spare_memory() const {
       options_.commandlog_max_replies);
 }
 
-void Executor::run(CommandContext& context, int64_t* clock_ns) {
+void Executor::run(CommandContext& context, MonoTime* clock_now) {
   const Command& command = context.command;
   const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
   const uint64_t errors_before = context.reply.error_count();
-  const int64_t start_ns = *clock_ns;
+  const MonoTime start_time = *clock_now;
   // A command that waits for keys is shown when it comes and counted when it goes.
   const bool runs_again =
       context.origin.key_wait() != nullptr || context.origin.request.progress != nullptr;
@@ -133,13 +133,13 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
     audit_failure(client, context.args, context.reply.last_error_code());
   }
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
-  *clock_ns = clock_.mono_ns();
+  *clock_now = clock_.mono();
   if (!context.waits() && !was_counted(context)) {
-    const int64_t took_ns = *clock_ns - start_ns;
-    record_call(context, {start, errors_before}, took_ns);
-    log_call(context, took_ns / 1000, output.position() - start);
+    const Duration took = *clock_now - start_time;
+    record_call(context, {start, errors_before}, took);
+    log_call(context, took / 1us, output.position() - start);
     if (context.slot() != Route::kNoSlot || hot_keys != nullptr) {
-      count_cost(context, took_ns, output.position() - start);
+      count_cost(context, took, output.position() - start);
     }
   }
   if (front_.monitored() && shown && !runs_again && !context.starts_over()) {
@@ -162,25 +162,25 @@ void Executor::take_back(CommandContext& context) {
   context.start_over(CommandContext::Restart::kWithRoom);
 }
 
-void Executor::run_or_meet_pages(CommandContext& context, int64_t* clock_ns) {
+void Executor::run_or_meet_pages(CommandContext& context, MonoTime* clock_now) {
   PartStore& parts = context.keyspace().parts();
   NodeRequest& request = context.origin.request;
   request.nesting.meets_pages = !request.preparation || request.preparation->may_start_over();
   parts.defer_reads(request.nesting.meets_pages);
-  run(context, clock_ns);
+  run(context, clock_now);
   parts.defer_reads(request.nesting.meets_pages = false);
 }
 
-int64_t Executor::end_of_scripts(int64_t now_ns) const {
+MonoTime Executor::end_of_scripts(MonoTime now) const {
   const auto can_be_replaced = [](const Shard& shard) {
     return shard.replica()->core().members().size() > 1;
   };
-  if (options_.cluster_busy_timeout_ms == 0 || !shards_.any(can_be_replaced)) return 0;
+  if (options_.cluster_busy_timeout_ms == 0 || !shards_.any(can_be_replaced)) return {};
   begin_long_task();
-  return now_ns + options_.cluster_busy_timeout_ms * kNsPerMs;
+  return now + from_ms(options_.cluster_busy_timeout_ms);
 }
 
-void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
+void Executor::run_undoable(CommandContext& context, const Route& route, MonoTime* clock_now,
                             uint64_t cheap_bytes) {
   constexpr uint64_t kLeastUndoBytes = 16 << 20;
   const uint64_t memory = options_.memory_limit > 0 ? options_.memory_limit : usable_memory();
@@ -191,7 +191,7 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
   const int db = context.client.settings.db;
   const Counter expired_keys = stats_.expired_keys;
   const ReplyWriter::Mark start = context.reply.mark();
-  run(context, clock_ns);
+  run(context, clock_now);
   if (!rollback_.active()) return rollback_.keep();
   const std::string cut = take_cut_short();
   const auto undo = [&](std::string_view error) {
@@ -299,7 +299,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
              (!counts_keys(command) || mistaken) &&
              find_obstacle(shards_, outer.client.settings.db, command, args, outer.now_ms,
-                           mistaken ? INT64_MAX : request.came_ns)) {
+                           mistaken ? MonoTime::max() : request.came_at)) {
     reason = kKeyLocked;
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
@@ -322,40 +322,40 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
     nesting.turned_away = false;
   }
   CommandContext context(outer, reply, command, args, in_script);
-  int64_t clock_ns = clock_.mono_ns();
+  MonoTime clock_now = clock_.mono();
   const uint64_t errors_before = reply.error_count();
   if (!nesting.may_prepare && request.preparation == nullptr) {
-    run(context, &clock_ns);
+    run(context, &clock_now);
   } else {
-    prepare_or_run(context, &clock_ns);
+    prepare_or_run(context, &clock_now);
   }
   if (changes && took_effect(context)) nesting.took_effect = true;
   outer.take_from_nested(context, reply.error_count() - errors_before);
 }
 
 // The commands of a transaction were prepared before it began, but those of a script are new.
-void Executor::prepare_or_run(CommandContext& nested, int64_t* clock_ns) {
+void Executor::prepare_or_run(CommandContext& nested, MonoTime* clock_now) {
   const Command& command = nested.command;
   if (!(command.spec.keys[0].has_keys() || command.finds_keys()) || command.has(kNoMandatoryKeys)) {
-    return run(nested, clock_ns);
+    return run(nested, clock_now);
   }
   CallOrigin& origin = nested.origin;
   Needs needs(shards_, Needs::Caller::kTransactionOrScript);
   needs.add(command, nested.args, nested.client.settings.db);
   const bool lacks = !needs.empty() && !origin.preparation().serves(needs);
-  if (!origin.request.nesting.may_prepare || !rollback_.can_undo()) return run(nested, clock_ns);
+  if (!origin.request.nesting.may_prepare || !rollback_.can_undo()) return run(nested, clock_now);
   if (lacks && nested.in_script() && origin.preparation().meet(command, needs)) {
     rollback_.insist();
     return nested.start_over(CommandContext::Restart::kPrepared);
   }
-  run_or_meet_pages(nested, clock_ns);
+  run_or_meet_pages(nested, clock_now);
 }
 
 // The commands on keys are counted by the shards that ran them.
 void Executor::count_over_shards(CommandContext& context) {
   ++stats_.cross_shard_requests;
   if (!context.command.has(kRunsQueue) && !context.command.has(kNoMandatoryKeys)) return;
-  record_call(context, context.reply.mark(), 0);
+  record_call(context, context.reply.mark(), 0s);
 }
 
 void Executor::count_failure(CommandContext& context, const ReplyWriter::Mark& start) {
@@ -369,8 +369,8 @@ void Executor::count_failure(CommandContext& context, const ReplyWriter::Mark& s
   if (!code.empty()) stats_.calls.count_error(code);
 }
 
-void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes) {
-  const CallCost cost{static_cast<uint64_t>(took_ns), encoded_bytes(context.args), reply_bytes};
+void Executor::count_cost(const CommandContext& context, Duration took, uint64_t reply_bytes) {
+  const CallCost cost{static_cast<uint64_t>(took / 1ns), encoded_bytes(context.args), reply_bytes};
   const CountedCall call{context.command, context.args, context.slot(), context.outer() != nullptr,
                          cost};
   if (call.slot != Route::kNoSlot) slot_stats_.count(call);
@@ -380,7 +380,7 @@ void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64
 
 void Executor::every_100ms(int64_t now_ms) {
   recycle(operands_);  // The next write may be refused, or far off.
-  slot_stats_.tick(clock_.mono_ns() / 1'000'000, options_.balance.window_s * 1000);
+  slot_stats_.tick(clock_.mono().time_since_epoch() / 1ms, options_.balance.window_s * 1000);
   if (!tracks_hot_keys() || hot_keys->seconds == 0) return;
   if (std::cmp_less(now_ms - hot_keys->started_ms, hot_keys->seconds * 1000)) return;
   hot_keys->stop(now_ms, hooks_.process_usage ? hooks_.process_usage() : ProcessUsage());

@@ -32,11 +32,11 @@ namespace holdfast {
 class Admission;
 class RedisSource;
 
-// Of one command, by Clock::mono_ns().
+// Of one command, by Clock::mono().
 struct CallTimes {
-  int64_t received_ns = 0;
-  int64_t started_ns = 0;
-  int64_t applied_ns = 0;
+  MonoTime received_at = {};
+  MonoTime started_at = {};
+  MonoTime applied_at = {};
 };
 
 class Executor {
@@ -57,18 +57,18 @@ class Executor {
   // A call is begin(), then run() or run_undoable(), then end(). Calls with the same `run`, other
   // than 0, may share an entry (Shard::begin_command).
   void begin(const CommandContext& context, const Route& route, uint64_t run);
-  // `clock_ns`: monotonic time of the call's start, set to its end.
-  void run(CommandContext& context, int64_t* clock_ns);
+  // `clock_now`: monotonic time of the call's start, set to its end.
+  void run(CommandContext& context, MonoTime* clock_now);
   // Like run(), but a command that walks into a cold page before it has changed anything, or
   // while it can be undone, starts over, unless its request has done that too often.
-  void run_or_meet_pages(CommandContext& context, int64_t* clock_ns);
+  void run_or_meet_pages(CommandContext& context, MonoTime* clock_now);
   // If the reply is an error, nothing has changed. With `cheap_bytes` (Rollback::begin), that
   // holds only if a script was ended for its time, memory has run out, or the request starts over.
-  void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
+  void run_undoable(CommandContext& context, const Route& route, MonoTime* clock_now,
                     uint64_t cheap_bytes);
   // When scripts that begin now are ended, because the node's primaries would be replaced if they
   // went on; 0: never.
-  int64_t end_of_scripts(int64_t now_ns) const;
+  MonoTime end_of_scripts(MonoTime now) const;
   // Notes what the call wrote, for its reply and for its trace, and gives it; of several shards the
   // last.
   CommitPoint end(CommandContext& context, const Route& route, const CallTimes& times);
@@ -110,12 +110,12 @@ class Executor {
 
  private:
   uint64_t usable_memory() const;
-  void prepare_or_run(CommandContext& nested, int64_t* clock_ns);
+  void prepare_or_run(CommandContext& nested, MonoTime* clock_now);
   [[gnu::cold]] void take_back(CommandContext& context);
   void answer_thrown(CommandContext& context, uint64_t start);
-  void record_call(CommandContext& context, const ReplyWriter::Mark& start, int64_t took_ns);
+  void record_call(CommandContext& context, const ReplyWriter::Mark& start, Duration took);
   void count_failure(CommandContext& context, const ReplyWriter::Mark& start);
-  void count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes);
+  void count_cost(const CommandContext& context, Duration took, uint64_t reply_bytes);
   void log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes);
 
   Clock& clock_;

@@ -120,7 +120,7 @@ void MemoryLimit::want(const Object& object) {
       hosted->fruitful_round = hosted->shard.keyspace().cold().rounds();
     }
   }
-  wanted_ = {std::string(object.key()), size, reactor_.clock().mono_ns()};
+  wanted_ = {std::string(object.key()), size, reactor_.clock().mono()};
 }
 
 void MemoryLimit::want_all(const Command& command, std::span<const std::string_view> args, int db) {
@@ -165,8 +165,7 @@ void MemoryLimit::watch() {
 
 void MemoryLimit::turn_end() {
   if (bytes() > 0 && timer_ == 0 && !has_looked_) {
-    if (reactor_.clock().mono_ns() - looked_ns_ >=
-        (is_ample_ ? kAmpleWatchMs : kWatchMs) * kNsPerMs) {
+    if (reactor_.clock().mono() - looked_at_ >= from_ms(is_ample_ ? kAmpleWatchMs : kWatchMs)) {
       watch();
     } else if (!is_ample_) {
       look_soon();
@@ -177,17 +176,18 @@ void MemoryLimit::turn_end() {
 
 void MemoryLimit::look_soon() {
   if (bytes() == 0 || timer_ != 0) return;
-  timer_ = reactor_.run_after(over_ && frees_ && evicts() ? kUrgentWatchMs : kWatchMs, [this] {
-    timer_ = 0;
-    watch();
-  });
+  timer_ =
+      reactor_.run_after(from_ms(over_ && frees_ && evicts() ? kUrgentWatchMs : kWatchMs), [this] {
+        timer_ = 0;
+        watch();
+      });
 }
 
 // Gives the bytes that were freed. Each shard gets its share of the work and of the time, whether
 // it is served here or a backup: a backup has as many values as its primary.
 uint64_t MemoryLimit::cool_values(uint64_t used) {
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (exhausted_ && now_ns < cool_again_ns_ && used < cool_again_bytes_) return 0;
+  const MonoTime now = reactor_.clock().mono();
+  if (exhausted_ && now < cool_again_at_ && used < cool_again_bytes_) return 0;
   uint64_t freed = 0;
   bool exhausted = true;
   for (const auto& hosted : hosted_) {
@@ -195,7 +195,7 @@ uint64_t MemoryLimit::cool_values(uint64_t used) {
     freed += cool_values(*hosted, used, &exhausted);
   }
   exhausted_ = exhausted;
-  cool_again_ns_ = now_ns + kExhaustedMs * 1'000'000;
+  cool_again_at_ = now + from_ms(kExhaustedMs);
   cool_again_bytes_ = used + kReadSinceBytes;
   return freed;
 }
@@ -257,8 +257,8 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t used, bool* exhausted
 // A shard that catches up cannot be helped by evictions, which come at the end of its log.
 uint64_t MemoryLimit::cool_outdated(uint64_t used) {
   const uint64_t limit = bytes();
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (used <= limit + limit / 32 || now_ns < cool_again_ns_ || !can_cool()) return 0;
+  const MonoTime now = reactor_.clock().mono();
+  if (used <= limit + limit / 32 || now < cool_again_at_ || !can_cool()) return 0;
   const auto shards = hosted_.size();
   uint64_t freed = 0;
   for (const auto& hosted : hosted_) {
@@ -269,7 +269,7 @@ uint64_t MemoryLimit::cool_outdated(uint64_t used) {
     freed += shard.cold_values().cool((used - limit) / shards,
                                       kUrgentBudgetUs / static_cast<int64_t>(shards));
   }
-  if (freed == 0) cool_again_ns_ = now_ns + kExhaustedMs * kNsPerMs;
+  if (freed == 0) cool_again_at_ = now + from_ms(kExhaustedMs);
   return freed;
 }
 
@@ -299,7 +299,7 @@ uint64_t MemoryLimit::evict_keys(uint64_t used) {
 }
 
 uint64_t MemoryLimit::evict_keys(Hosted& hosted, Eviction::Enough enough) {
-  const int64_t start_ns = reactor_.clock().mono_ns();
+  const MonoTime start_time = reactor_.clock().mono();
   const uint64_t freed = hosted.eviction.evict(
       options_.memory_policy, enough, reactor_.clock().wall_ms(),
       kEvictBudgetUs / static_cast<int64_t>(shards_.served().size()),
@@ -310,8 +310,7 @@ uint64_t MemoryLimit::evict_keys(Hosted& hosted, Eviction::Enough enough) {
       });
   front_.settle_pushes_of(hosted.shard);
   latency_.record("eviction-cycle", reactor_.clock().wall_ms() / 1000,
-                  (reactor_.clock().mono_ns() - start_ns) / kNsPerMs,
-                  options_.latency_threshold_ms);
+                  (reactor_.clock().mono() - start_time) / 1ms, options_.latency_threshold_ms);
   return freed;
 }
 
@@ -321,9 +320,9 @@ bool MemoryLimit::shares_out() const {
 
 void MemoryLimit::share_out(uint64_t used) {
   const uint64_t limit = bytes();
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (used <= low_mark(limit) || now_ns - shared_out_ns_ < kShareOutMs * kNsPerMs) return;
-  shared_out_ns_ = now_ns;
+  const MonoTime now = reactor_.clock().mono();
+  if (used <= low_mark(limit) || now - shared_out_at_ < from_ms(kShareOutMs)) return;
+  shared_out_at_ = now;
   const double fraction = static_cast<double>(used - low_mark(limit)) / static_cast<double>(used);
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
@@ -470,16 +469,16 @@ void MemoryLimit::relieve() {
   uint64_t used = found.data + found.padding;
   is_ample_ = is_default() && found.all + kAmpleBytes < limit;
   if (is_default() && used > limit / 2 && !std::exchange(was_short_, true)) share_among_shards();
-  const int64_t now_ns = looked_ns_ = reactor_.clock().mono_ns();
-  if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
-  if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
+  const MonoTime now = looked_at_ = reactor_.clock().mono();
+  if (holds_up_writes()) wanted_.at = now;  // a command that waits cannot ask again
+  if (now - wanted_.at > from_ms(kWantedMs)) wanted_ = {};
   const uint64_t mark = evicts() ? limit : low_mark(limit);
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
   if (evicts()) used -= std::min(used, cool_outdated(used));
   if (shares_out()) share_out(used);
   uint64_t freed = evict_owed();
-  if (used <= limit || freed > 0) helped_ns_ = now_ns;
-  const bool others_help = shares_out() && now_ns - helped_ns_ < kPatienceMs * kNsPerMs;
+  if (used <= limit || freed > 0) helped_at_ = now;
+  const bool others_help = shares_out() && now - helped_at_ < from_ms(kPatienceMs);
   if (used <= mark || others_help || !(evicts() ? shards_.any(serves) : can_cool())) {
     expect_more();
   } else {

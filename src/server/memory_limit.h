@@ -135,7 +135,7 @@ class MemoryLimit {
   struct Wanted {
     std::string key;
     uint64_t bytes = 0;
-    int64_t at_ns = 0;
+    MonoTime at = {};
   };
 
   bool policy_has_keys() const;
@@ -171,7 +171,7 @@ class MemoryLimit {
   const Host host_;
   std::vector<std::unique_ptr<Hosted>> hosted_;
   TimerId timer_ = 0;
-  int64_t looked_ns_ = 0;
+  MonoTime looked_at_;
   bool has_looked_ = false;  // in this turn
   bool is_at_rest_ = true;
   bool is_ample_ = false;     // The default limit is far away.
@@ -183,11 +183,11 @@ class MemoryLimit {
   bool far_over_ = false;  // It is over the limit by more than the indexes' slack.
   bool work_behind_ = false, slabs_behind_ = false;
   bool exhausted_ = false;         // and there is nothing that could be kept on the device only
-  int64_t cool_again_ns_ = 0;      // if it is exhausted
+  MonoTime cool_again_at_;         // if it is exhausted
   uint64_t cool_again_bytes_ = 0;  // or sooner, once so much is used
   bool frees_ = false;             // the last look at it freed some
-  int64_t shared_out_ns_ = 0;
-  int64_t helped_ns_ = 0;  // when memory was last within the limit, or owed keys were evicted
+  MonoTime shared_out_at_;
+  MonoTime helped_at_;  // when memory was last within the limit, or owed keys were evicted
   Wanted wanted_;
 };
 

@@ -21,7 +21,7 @@ namespace {
 constexpr uint64_t kMaxSuspendedBytes = 256 << 20;
 
 // The node serves others only while a script waits. So after this time it waits for any reply.
-constexpr int64_t kMostTurnNs = 100 * kNsPerMs;
+constexpr Duration kMostTurn = 100ms;
 
 // What another server has carried out is applied whatever memory.limit is. If the device is full,
 // its script is refused as a whole (Session::lack_of_room), so that it can come again.
@@ -89,9 +89,9 @@ bool ScriptRun::may_use_all_keys(const FrontClient& client, const Shards& shards
 ScriptRun* ScriptRun::busy(Server& server) {
   const Scripting& all = server.scripting();
   if (all.running != nullptr) return all.running;
-  const int64_t since_ns = server.clock().mono_ns() - server.options().script_busy_ms * kNsPerMs;
+  const MonoTime since = server.clock().mono() - from_ms(server.options().script_busy_ms);
   const auto found = std::ranges::find(all.over_shards, false, &ScriptRun::stopped);
-  return found != all.over_shards.end() && (*found)->start_ns <= since_ns ? *found : nullptr;
+  return found != all.over_shards.end() && (*found)->start_time <= since ? *found : nullptr;
 }
 
 ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
@@ -99,10 +99,10 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
     : context(c),
       name(its_name),
       eval(of_eval),
-      start_ns(c.server.clock().mono_ns()),
+      start_time(c.server.clock().mono()),
       server_(c.server),
       request_(c.origin.cross_shard),
-      ends_ns_(c.origin.request.nesting.ends_ns),
+      ends_at_(c.origin.request.nesting.ends_at),
       db_(c.client.settings.db),
       read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
       allow_oom_(allows_oom(c, flags)),
@@ -111,7 +111,7 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
   if (suspends()) {
     name = kept_name_ = its_name;
     const int64_t most_ms = server_.options().cluster_busy_timeout_ms;
-    ends_ns_ = most_ms == 0 ? 0 : start_ns + most_ms * kNsPerMs;
+    ends_at_ = most_ms == 0 ? MonoTime() : start_time + from_ms(most_ms);
     std::list<ScriptRun*>& all = server_.scripting().over_shards;
     place_ = all.insert(all.end(), this);
   }
@@ -166,7 +166,7 @@ std::optional<int32_t> ScriptRun::random_seed() const {
 }
 
 bool ScriptRun::is_overdue() const {
-  return ends_ns_ != 0 && server_.clock().mono_ns() >= ends_ns_;
+  return ends_at_ != MonoTime() && server_.clock().mono() >= ends_at_;
 }
 
 std::string_view ScriptRun::end_for_time() {
@@ -189,10 +189,10 @@ std::string_view ScriptRun::end_for_time() {
 std::string_view ScriptRun::interrupt() {
   if (stopped()) return errors::kScriptRunsAgain;
   if (is_overdue()) return end_for_time();
-  if (ends_ns_ != 0) begin_long_task();  // The next look may come late.
+  if (ends_at_ != MonoTime()) begin_long_task();  // The next look may come late.
   if (server_.options().script_busy_ms == 0) return {};
   if (!busy_) {
-    const int64_t took_ms = (server_.clock().mono_ns() - runs_since_ns_) / kNsPerMs;
+    const int64_t took_ms = (server_.clock().mono() - runs_since_) / 1ms;
     if (took_ms < server_.options().script_busy_ms) return {};
     if (context.stands_in()) {  // SCRIPT KILL goes to the primary, so the script must run there.
       context.start_over(CommandContext::Restart::kOverShards);
@@ -344,13 +344,13 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
   if (suspends() && reason.empty()) {
     const uint32_t flags = flags_of(*command);
     if (command->has(kWrite)) wrote = true;
-    const int64_t called_ns = server_.clock().mono_ns();
+    const MonoTime called_at = server_.clock().mono();
     const uint64_t waits = request_->waits_of_scripts();
-    const bool goes_on = drops_reply && called_ns - runs_since_ns_ < kMostTurnNs;
+    const bool goes_on = drops_reply && called_at - runs_since_ < kMostTurn;
     reason = request_->call(context, *command, args, flags, reply, goes_on);
     if (request_->waits_of_scripts() == waits) return reason;
-    runs_since_ns_ = server_.clock().mono_ns();
-    if (ends_ns_ != 0) ends_ns_ += runs_since_ns_ - called_ns;
+    runs_since_ = server_.clock().mono();
+    if (ends_at_ != MonoTime()) ends_at_ += runs_since_ - called_at;
     busy_ = false;
     return reason;
   }

@@ -16,6 +16,7 @@
 #include <list>
 #include <string>
 
+#include "base/clock.h"
 #include "replica/shards.h"
 #include "script/host.h"
 #include "server/context.h"
@@ -66,7 +67,7 @@ class ScriptRun final : public ScriptHost {
   CommandContext& context;
   std::string_view name;  // a script's SHA1, a function's name
   const bool eval;        // SCRIPT KILL ends it, not FUNCTION KILL
-  const int64_t start_ns;
+  const MonoTime start_time;
   bool wrote = false;
 
  private:
@@ -91,8 +92,8 @@ class ScriptRun final : public ScriptHost {
   std::string kept_name_;                  // The script may be flushed while it is suspended.
   std::list<ScriptRun*>::iterator place_;  // in Scripting::over_shards
   size_t noted_bytes_ = 0;                 // in Scripting::over_shards_bytes
-  int64_t ends_ns_;                        // 0: never
-  int64_t runs_since_ns_ = start_ns;       // without being suspended
+  MonoTime ends_at_;                       // 0: never
+  MonoTime runs_since_ = start_time;       // without being suspended
   const int db_;                           // of the caller: a SELECT holds until the script ends
   const bool read_only_, allow_oom_;
   const bool any_slot_;     // of its node, in a cluster

@@ -74,7 +74,7 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
     devices->on_opened([this](Shard& shard) { listen_to(shard); });
   }
   reactor_.add_turn_end(lifetime_.guard([this] { turn_end(); }));
-  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
+  reactor_.run_after(from_ms(kTickMs), lifetime_.guard([this] { every_100ms(); }));
   memory_.watch();
 }
 
@@ -252,7 +252,7 @@ static void drop_stray_transactions(Shard& shard, int64_t now_ms) {
 }
 
 void Server::every_100ms() {
-  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
+  reactor_.run_after(from_ms(kTickMs), lifetime_.guard([this] { every_100ms(); }));
   const int64_t now_ms = clock().wall_ms();
   front_.every_100ms(now_ms);
   executor_.every_100ms(now_ms);
@@ -278,23 +278,23 @@ void Server::expire_slice() {
   if (front_.clients().stopping() || front_.paused(clock().wall_ms())) return;
   if (executor_.doubts_clock()) return;
   const std::vector<Shard*>& all = shards_.all();
-  const int64_t start_ns = clock().mono_ns();
+  const MonoTime start_time = clock().mono();
   bool more = false;
   for (size_t i = 0; i < all.size() && !more; ++i) {
-    const int64_t took_us = (clock().mono_ns() - start_ns) / 1000;
+    const int64_t took_us = (clock().mono() - start_time) / 1us;
     const int64_t left_us = options_.expire_budget_us - took_us;
     more = i > 0 && left_us <= 0;
     if (more) break;
     Shard& shard = *all[expires_next_++ % all.size()];
     stats().expired_keys += expire_due(shard, i == 0 ? options_.expire_budget_us : left_us, &more);
   }
-  latency().record("expire-cycle", clock().wall_ms() / 1000,
-                   (clock().mono_ns() - start_ns) / 1'000'000, options_.latency_threshold_ms);
+  latency().record("expire-cycle", clock().wall_ms() / 1000, (clock().mono() - start_time) / 1ms,
+                   options_.latency_threshold_ms);
   serve_ready_keys();
   if (!more) return;
   // Sockets get their turn between two slices; a quarter of the time is the most that is taken.
   expire_slice_pending_ = true;
-  reactor_.run_after(std::max<int64_t>(1, options_.expire_budget_us * 3 / 1000),
+  reactor_.run_after(from_ms(std::max<int64_t>(1, options_.expire_budget_us * 3 / 1000)),
                      lifetime_.guard([this] {
                        expire_slice_pending_ = false;
                        expire_slice();

@@ -243,7 +243,7 @@ class Server {
   std::set<uint64_t> lock_waiters_;  // sessions
   std::unique_ptr<Session> branch_client_;
   std::unique_ptr<CrossShard> cross_shard_;
-  int64_t served_while_busy_ns_ = 0;
+  MonoTime served_while_busy_at_;
   uint64_t ticks_ = 0;
 
   const Loading* loading_ = nullptr;

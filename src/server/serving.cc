@@ -93,7 +93,7 @@ void Server::confirm_reads() {
 void Server::release_gateways() {
   const std::vector<Shard*>& stranded = router_.find_stranded();
   if (stranded.empty()) return;
-  const int64_t earlier_ns = clock().boot_ns() - options_.cluster_failure_timeout_ms * 1'000'000;
+  const BootTime earlier = clock().boot() - from_ms(options_.cluster_failure_timeout_ms);
   const bool lacks_room =
       std::ranges::any_of(stranded, [](Shard* one) { return copies_are_full(*one); });
   for (Session& session : sessions()) {
@@ -102,7 +102,7 @@ void Server::release_gateways() {
     if (!session.of_gateway() || session.closing()) continue;
     const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
       const bool waits = session.output.waits_for(*shard) || session.depends_on.waits_for(*shard);
-      return waits && !shard->replica()->core().accepting(earlier_ns);
+      return waits && !shard->replica()->core().accepting(earlier);
     });
     const BlockReason reason = session.block_reason();
     if (awaited != stranded.end()) {

@@ -178,10 +178,10 @@ void Session::prefetch(int pass, std::string_view input) {
 
 // Runs all complete requests of `input`; returns how many bytes they took.
 size_t Session::process(std::string_view input) {
-  int64_t clock_ns = server_.clock().mono_ns();
-  const int64_t read_ns = clock_ns;
-  const size_t used = run_requests(input, &clock_ns);
-  server_.admission().spent(clock_ns - read_ns);
+  MonoTime clock_now = server_.clock().mono();
+  const MonoTime read_at = clock_now;
+  const size_t used = run_requests(input, &clock_now);
+  server_.admission().spent(clock_now - read_at);
   if (used < input.size()) input_waits();
   input_used_ += used;
   return used;

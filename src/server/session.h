@@ -160,8 +160,9 @@ class Session final : public FrontClient, public CallOrigin {
   void input_waits() override;
   bool is_idle() const override;
 
-  struct Arrival {
-    int64_t wall_ms, mono_ns;  // when the input was read
+  struct Arrival {  // when the input was read
+    int64_t wall_ms;
+    MonoTime mono;
   };
   struct Verdict {
     BlockReason wait = BlockReason::kNone;
@@ -180,13 +181,13 @@ class Session final : public FrontClient, public CallOrigin {
   void resolve_batch();
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
-  // request/run.cc. `clock_ns` is the monotonic time of a call's start, and is set to its end.
-  size_t run_requests(std::string_view input, int64_t* clock_ns);
-  bool run_request(size_t place, const Arrival& arrival, size_t* used, int64_t* clock_ns);
+  // request/run.cc. `clock_now` is the monotonic time of a call's start, and is set to its end.
+  size_t run_requests(std::string_view input, MonoTime* clock_now);
+  bool run_request(size_t place, const Arrival& arrival, size_t* used, MonoTime* clock_now);
   Route route_of(const ParsedRequest& parsed);
   bool is_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms);
   BlockReason take_steps(const ParsedRequest& parsed, size_t place, size_t bytes,
-                         const Route& route, int64_t now_ms, int64_t* clock_ns);
+                         const Route& route, int64_t now_ms, MonoTime* clock_now);
   BlockReason prepare(const Command& command, std::span<const std::string_view> args, size_t place,
                       const Route& route);
   void read_ahead(size_t place);
@@ -213,13 +214,13 @@ class Session final : public FrontClient, public CallOrigin {
   // request/apply.cc
   bool goes_into_queue(const Command& command, const WriteTag& number) const;
   void apply(const Command& command, const ParsedRequest& parsed, const Route& route,
-             int64_t now_ms, int64_t* clock_ns);
+             int64_t now_ms, MonoTime* clock_now);
   // Does what apply() does, for a request for which is_plain() holds.
   void apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
-                   int64_t* clock_ns);
-  void run_here(CommandContext& context, const Route& route, bool alone, int64_t* clock_ns);
+                   MonoTime* clock_now);
+  void run_here(CommandContext& context, const Route& route, bool alone, MonoTime* clock_now);
   std::optional<uint64_t> begin_nesting(const CommandContext& context, const Route& route,
-                                        int64_t now_ns);
+                                        MonoTime now);
   void start_over(const CommandContext& context);
   void record_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                       const ReplyWriter::Mark& start, bool traced);
@@ -260,7 +261,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   std::vector<int> refused_slots_;   // of the input that is being run
   std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
-  int64_t redirects_until_ns_ = 0;   // see suits_replica()
+  MonoTime redirects_until_;         // see suits_replica()
 
   struct Confirmed {
     const Shard* shard;

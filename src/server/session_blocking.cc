@@ -31,7 +31,7 @@ void Session::block(BlockReason reason, int64_t timeout_ms, Answer on_timeout) {
   on_block_timeout_ = std::move(on_timeout);
   update_reading();
   if (timeout_ms <= 0) return;
-  block_timer_ = server_.reactor().run_after(timeout_ms, [this] {
+  block_timer_ = server_.reactor().run_after(from_ms(timeout_ms), [this] {
     block_timer_ = 0;
     end_block({});
   });
@@ -66,18 +66,19 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   if (key_wait_->shard.serves()) return;
   // A replica tells nobody of its changes, so the session looks at its keys after each turn in
   // which the shard has applied entries. With many keys it rests between two looks.
-  constexpr int64_t kFewKeys = 1000, kRestNsPerKey = 2000;
+  constexpr int64_t kFewKeys = 1000;
+  static constexpr Duration kRestPerKey = 2us;
   HF_ASSERT(!key_wait_->command.has(kWrite));
   answered_ = [this, seen_seq = Seq{0}, seen = uint64_t{0},
-               next_ns = int64_t{0}](ReplyWriter&) mutable {
+               next_at = MonoTime()](ReplyWriter&) mutable {
     const int64_t now_ms = server_.clock().wall_ms();
     const Seq seq = key_wait_->shard.last_seq();
     if (front.paused(now_ms) || seq == seen_seq) return false;
-    const int64_t now_ns = server_.clock().mono_ns();
-    if (now_ns < next_ns) return false;
+    const MonoTime now = server_.clock().mono();
+    if (now < next_at) return false;
     seen_seq = seq;
     if (const auto count = std::ssize(key_wait_->places); count > kFewKeys) {
-      next_ns = now_ns + count * kRestNsPerKey;
+      next_at = now + count * kRestPerKey;
     }
     const uint64_t version = version_of_keys(*key_wait_);
     if (std::exchange(seen, version) != version) run_again(now_ms);
@@ -107,11 +108,11 @@ void Session::run_again(int64_t now_ms) {
     Executor& executor = server_.executor();
     CommandContext context({*this, command, wait.args, reply, now_ms}, *this, server_, executor,
                            route);
-    int64_t clock_ns = server_.clock().mono_ns();
-    CallTimes times{clock_ns, clock_ns};
+    MonoTime clock_now = server_.clock().mono();
+    CallTimes times{clock_now, clock_now};
     executor.begin(context, route, 0);
-    executor.run(context, &clock_ns);
-    times.applied_ns = clock_ns;
+    executor.run(context, &clock_now);
+    times.applied_at = clock_now;
     if (wait.tag.given()) gateway->remember_outcome(context, route, wait.tag, start);
     executor.end(context, route, times);
     rests_on.add(context.observed());

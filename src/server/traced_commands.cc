@@ -40,7 +40,7 @@ void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, con
   const auto& undone = call.shard->traces().undone();
   call.undone = !undone.empty() && undone.front().seq == wrote.seq;
   const bool is_committed = context.observed().committed();
-  if (is_committed) reply_trace(reply, call, server_.clock().mono_ns());
+  if (is_committed) reply_trace(reply, call, server_.clock().mono());
   finish_reply(context, start);  // Even without a reply, a client that loses its commit is closed.
   if (is_committed || closing()) return;
   call.waited = true;
@@ -48,7 +48,7 @@ void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, con
   rests_on->add(context.observed());
   wait_until(BlockReason::kSleep, [this, rests_on, call = std::move(call)](ReplyWriter& to) {
     if (!rests_on->committed()) return false;
-    reply_trace(to, call, server_.clock().mono_ns());
+    reply_trace(to, call, server_.clock().mono());
     return true;
   });
 }

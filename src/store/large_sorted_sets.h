@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/clock.h"
 #include "base/types.h"
 
 namespace holdfast {
@@ -26,28 +27,28 @@ class LargeSortedSets {
   const Name& near_limit() const { return near_; }
 
   // A large one is being read from the device.
-  void note_read(DbId db, std::string_view key, int64_t now_ns) {
+  void note_read(DbId db, std::string_view key, BootTime now) {
     constexpr size_t kMaxNames = 1024;
-    if (now_ns - counted_from_ns_ > kMinuteNs || reads_.size() == kMaxNames) {
+    if (now - counted_from_ > kMinute || reads_.size() == kMaxNames) {
       reads_.clear();
-      counted_from_ns_ = now_ns;
+      counted_from_ = now;
     }
     if (++reads_[Name(db, key)] < kOften) return;
     often_ = key;
-    often_ns_ = now_ns;
+    often_at_ = now;
   }
   // Null unless one has been read often, and again within the last minute.
-  const std::string* read_often(int64_t now_ns) const {
-    return often_ns_ != 0 && now_ns - often_ns_ <= kMinuteNs ? &often_ : nullptr;
+  const std::string* read_often(BootTime now) const {
+    return often_at_ != BootTime() && now - often_at_ <= kMinute ? &often_ : nullptr;
   }
 
  private:
-  static constexpr int64_t kMinuteNs = 60'000'000'000;
+  static constexpr Duration kMinute = 60s;
 
   Name near_;
   std::map<Name, uint64_t> reads_;
   std::string often_;
-  int64_t counted_from_ns_ = 0, often_ns_ = 0;
+  BootTime counted_from_, often_at_;
 };
 
 }  // namespace holdfast

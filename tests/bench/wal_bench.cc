@@ -86,23 +86,23 @@ class Load {
       : reactor_(reactor), bytes_each_(bytes_each), start_(std::move(start)) {}
 
   Figures run(size_t depth, double seconds) {
-    const int64_t begun = reactor_.clock().mono_ns();
-    end_ns_ = begun + static_cast<int64_t>(seconds * 1e9);
+    const MonoTime begun = reactor_.clock().mono();
+    end_ = begun + Duration(std::lround(seconds * 1e9));
     running_ = depth;
     for (size_t i = 0; i < depth; ++i) next();
     while (running_ > 0) reactor_.run_turn();
-    figures_.ns = reactor_.clock().mono_ns() - begun;
+    figures_.ns = (reactor_.clock().mono() - begun) / 1ns;
     return figures_;
   }
 
  private:
   void next() {
-    start_([this, from = reactor_.clock().mono_ns()](const Status& status) {
+    start_([this, from = reactor_.clock().mono()](const Status& status) {
       must(status);
-      const int64_t now = reactor_.clock().mono_ns();
-      figures_.latency.record(static_cast<uint64_t>(now - from));
+      const MonoTime now = reactor_.clock().mono();
+      figures_.latency.record(static_cast<uint64_t>((now - from) / 1ns));
       figures_.bytes += bytes_each_;
-      if (now < end_ns_) {
+      if (now < end_) {
         reactor_.post([this] { next(); });
       } else {
         --running_;
@@ -113,7 +113,7 @@ class Load {
   LibeventReactor& reactor_;
   const uint64_t bytes_each_;
   const Start start_;
-  int64_t end_ns_ = 0;
+  MonoTime end_;
   size_t running_ = 0;
   Figures figures_;
 };
@@ -165,7 +165,7 @@ class Bench {
   Figures raw_scan() {
     Figures figures;
     AlignedBuffer window(4 << 20);
-    const int64_t begun = reactor_.clock().mono_ns();
+    const MonoTime begun = reactor_.clock().mono();
     for (uint64_t block = kept_.block; block < next_.block;) {
       const uint64_t offset = identity_.offset(block);
       const uint64_t room = (identity_.ring_blocks - block % identity_.ring_blocks) * kBlock;
@@ -175,7 +175,7 @@ class Bench {
       if (room >= 2 * window.size()) store_.wal->will_read(offset + bytes, bytes);
       block += bytes / kBlock;
     }
-    figures.ns = reactor_.clock().mono_ns() - begun;
+    figures.ns = (reactor_.clock().mono() - begun) / 1ns;
     figures.bytes = (next_.block - kept_.block) * kBlock;
     return figures;
   }
@@ -184,13 +184,13 @@ class Bench {
   Figures scan() {
     WalReader reader(*store_.wal, identity_);
     Figures figures;
-    const int64_t begun = reactor_.clock().mono_ns();
+    const MonoTime begun = reactor_.clock().mono();
     WalScanRange range;
     range.start = kept_;
     range.newest_generation = generation_;
     const WalScan scan =
         must(scan_wal(reader, range, [&](const WalRecord&, const WalPlace&) { return Status(); }));
-    figures.ns = reactor_.clock().mono_ns() - begun;
+    figures.ns = (reactor_.clock().mono() - begun) / 1ns;
     figures.bytes = (scan.next.block - kept_.block) * kBlock;
     if (scan.next.block != next_.block) stop("the scan did not find the end of the log");
     return figures;

@@ -18,9 +18,9 @@ namespace {
 // It runs on its own time, so that endless code ends soon.
 class Watcher final : public ScriptHost, public Clock {
  public:
-  int64_t mono_ns() override { return now_ns_ += 10 * kNsPerMs; }
-  int64_t boot_ns() override { return now_ns_; }
-  int64_t machine_us() override { return 0; }
+  MonoTime mono() override { return now_ += 10ms; }
+  BootTime boot() override { return BootTime(now_.time_since_epoch()); }
+  WallTime machine_time() override { return {}; }
 
   std::string call(std::span<const std::string_view> args, ReplyWriter& reply) override {
     const Command* named = all_commands().find(args[0]);
@@ -52,7 +52,7 @@ class Watcher final : public ScriptHost, public Clock {
   }
 
  private:
-  int64_t now_ns_ = 0;
+  MonoTime now_;
   SlotId slot_ = 0;
 };
 

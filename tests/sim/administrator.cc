@@ -47,10 +47,10 @@ Request Administrator::set_user(const std::string& user, const std::string& pass
 void Administrator::start() { think(); }
 
 void Administrator::think() {
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(kChangeEveryMs)), [this] {
+  reactor_.run_after(from_ms(1 + static_cast<int64_t>(random_.below(kChangeEveryMs))), [this] {
     for (Login& login : logins_) use(login);
-    const int64_t waited_ns = reactor_.clock().mono_ns() - asker_.asked_ns();
-    if (asker_.waits() && waited_ns > kChangePatienceMs * kNsPerMs) asker_.disconnect();
+    const Duration time_waited = reactor_.clock().mono() - asker_.asked_at();
+    if (asker_.waits() && time_waited > from_ms(kChangePatienceMs)) asker_.disconnect();
     if (changes_ && !asker_.connected() && random_.one_in(2)) change();
     think();
   });
@@ -72,7 +72,7 @@ void Administrator::change() {
   }
   entries_[name_].ever.insert(value_);
   entries_[name_].unknown.insert(value_);
-  asker_.ask(std::move(request), reactor_.clock().mono_ns());
+  asker_.ask(std::move(request), reactor_.clock().mono());
 }
 
 // An earlier change without an answer may still be on its way, so it stays possible.
@@ -90,11 +90,11 @@ void Administrator::changed(const Reply& reply) {
 
 // A login reads now and then. A machine that has lost its power never answers or closes it.
 void Administrator::use(Login& login) {
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  const bool late = now_ns - login.asker->asked_ns() > kReadPatienceMs * kNsPerMs;
+  const MonoTime now = reactor_.clock().mono();
+  const bool late = now - login.asker->asked_at() > from_ms(kReadPatienceMs);
   if (login.asker->waits() && late) login.asker->disconnect();
   if (login.asker->connected()) {
-    if (!login.asker->waits()) login.asker->ask({"GET", login.user}, now_ns);
+    if (!login.asker->waits()) login.asker->ask({"GET", login.user}, now);
     return;
   }
   login.accepted = false;
@@ -104,7 +104,7 @@ void Administrator::use(Login& login) {
   login.door = doors_[random_.below(doors_.size())];
   login.error.clear();
   if (!login.asker->connect(login.door)) return;
-  login.asker->ask({"AUTH", login.user, entry->second.acknowledged}, now_ns);
+  login.asker->ask({"AUTH", login.user, entry->second.acknowledged}, now);
 }
 
 void Administrator::used(Login& login, const Request& asked, const Reply& reply) {

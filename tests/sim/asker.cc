@@ -26,10 +26,10 @@ void Asker::lost() {
   hooks_.lost();
 }
 
-void Asker::ask(Request request, int64_t now_ns) {
+void Asker::ask(Request request, MonoTime now) {
   HF_ASSERT(connected() && !waits());
   asked_ = std::move(request);
-  asked_ns_ = now_ns;
+  asked_at_ = now;
   send(asked_);
 }
 

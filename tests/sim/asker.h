@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/net/net.h"
 #include "tests/sim/reply.h"
 
@@ -31,11 +32,11 @@ class Asker final : public ConnHandler {
   bool connect(const std::string& host);
   void disconnect();
   // REQUIRES: connected(), !waits().
-  void ask(Request request, int64_t now_ns);
+  void ask(Request request, MonoTime now);
   // Sends a request whose reply goes to Hooks::told. REQUIRES: connected().
   void send(const Request& request);
   bool waits() const { return !asked_.empty(); }
-  int64_t asked_ns() const { return asked_ns_; }
+  MonoTime asked_at() const { return asked_at_; }
 
   void on_readable() override;
   void on_writable() override;
@@ -49,7 +50,7 @@ class Asker final : public ConnHandler {
   std::unique_ptr<Conn> conn_;
   std::string out_, in_;
   Request asked_;  // empty: nothing
-  int64_t asked_ns_ = 0;
+  MonoTime asked_at_;
 };
 
 }  // namespace holdfast

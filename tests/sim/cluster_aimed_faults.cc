@@ -83,7 +83,7 @@ void ClusterWorld::sends(ClusterNode& node, const Message& message) {
   const bool asks = std::holds_alternative<VoteRequest>(message.body);
   const bool tells = vote != nullptr && vote->granted && !vote->pre;
   if ((!tells && !asks) || !random_.one_in(tells ? 8 : 60)) return;
-  reactor_.run_after_ns(up_to(2 * kNsPerMs), [this, &node, life = node.life()] {
+  reactor_.run_after(up_to(2ms), [this, &node, life = node.life()] {
     if (calm_ || !node.running() || node.life() != life) return;
     ++faults_;
     mark("power lost after a vote");

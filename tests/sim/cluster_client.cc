@@ -42,9 +42,10 @@ void ClusterClient::think() {
   const auto most = static_cast<uint64_t>(manner_.think_ms);
   const int64_t idle = refused_ ? kRefusedMs : 0;
   const int64_t ms =
-      manner_.in_crowd ? manner_.think_ms - reactor_.clock().mono_ns() / kNsPerMs % manner_.think_ms
-                       : 1 + idle + static_cast<int64_t>(random_.below(most));
-  reactor_.run_after(ms, [this] {
+      manner_.in_crowd
+          ? manner_.think_ms - reactor_.clock().mono().time_since_epoch() / 1ms % manner_.think_ms
+          : 1 + idle + static_cast<int64_t>(random_.below(most));
+  reactor_.run_after(from_ms(ms), [this] {
     ask();
     think();
   });
@@ -62,7 +63,7 @@ void ClusterClient::ask() {
     again = std::move(last_.front());
     last_.pop_front();
   }
-  const int64_t beat = reactor_.clock().mono_ns() / kNsPerMs / manner_.think_ms;
+  const int64_t beat = reactor_.clock().mono().time_since_epoch() / 1ms / manner_.think_ms;
   Asked asked = again                               ? again()
                 : manner_.in_crowd && beat % 8 != 0 ? workload_.read_strings(number_)
                 : manner_.watches                   ? workload_.next_read(number_)
@@ -72,7 +73,7 @@ void ClusterClient::ask() {
 
 void ClusterClient::send(Asked asked, Ask again) {
   for (const auto& request : asked.requests) out_ += request_bytes(request);
-  waiting_.push_back({std::move(asked), {}, reactor_.clock().mono_ns(), std::move(again)});
+  waiting_.push_back({std::move(asked), {}, reactor_.clock().mono(), std::move(again)});
   conn_->want_write(true);
 }
 
@@ -81,7 +82,7 @@ void ClusterClient::send(Asked asked, Ask again) {
 void ClusterClient::connect_soon() {
   if (connecting_) return;
   connecting_ = true;
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(50)), [this] {
+  reactor_.run_after(from_ms(1 + static_cast<int64_t>(random_.below(50))), [this] {
     connecting_ = false;
     connect();
   });
@@ -117,11 +118,11 @@ void ClusterClient::disconnect() {
 
 // Who waits too long goes elsewhere; who was sent elsewhere goes when all is answered.
 void ClusterClient::watch() {
-  reactor_.run_after(kWatchMs, [this] {
-    const int64_t since = reactor_.clock().mono_ns() - manner_.patience_ms * kNsPerMs;
+  reactor_.run_after(from_ms(kWatchMs), [this] {
+    const MonoTime since = reactor_.clock().mono() - from_ms(manner_.patience_ms);
     if (conn_ != nullptr && leaves_ && waiting_.empty()) {
       disconnect();
-    } else if (!waiting_.empty() && waiting_.front().since_ns < since) {
+    } else if (!waiting_.empty() && waiting_.front().since < since) {
       ++timeouts_;
       disconnect();
     }
@@ -139,7 +140,7 @@ std::string ClusterClient::state() const {
 void ClusterClient::pause_reading(int64_t ms) {
   if (conn_ == nullptr) return;
   conn_->want_read(false);
-  reactor_.run_after(ms, [this] {
+  reactor_.run_after(from_ms(ms), [this] {
     if (conn_ != nullptr) conn_->want_read(true);
   });
 }

@@ -57,7 +57,7 @@ class ClusterClient final : public ConnHandler {
   struct Waiting {
     Asked asked;
     std::vector<Reply> replies;
-    int64_t since_ns;
+    MonoTime since;
     Ask again;  // of finish(): what to do if it fails
   };
 

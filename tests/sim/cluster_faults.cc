@@ -74,7 +74,7 @@ void ClusterWorld::process_fault(int kind) {
       mark("pauses");
       if (ms % 2 == 0) {
         mark("long tasks");
-        keep_busy(node, ms * kNsPerMs);
+        keep_busy(node, from_ms(ms));
       } else {
         stand_still(node, ms);
       }
@@ -93,29 +93,29 @@ void ClusterWorld::process_fault(int kind) {
 // Half of the lengths freeze the clocks too, but not under leases, which rely on them.
 void ClusterWorld::stand_still(ClusterNode& node, int64_t ms) {
   if (ms % 4 < 2 && !story_.leases) return freeze(node, ms);
-  node.pause_for(ms * kNsPerMs);
+  node.pause_for(from_ms(ms));
 }
 
 void ClusterWorld::freeze(ClusterNode& node, int64_t ms) {
   note(node.host() + " is frozen with its clocks for " + std::to_string(ms) + " ms");
   mark("nodes frozen with their clocks");
   if (searcher_ != nullptr) searcher_->note_clock_step();
-  node.freeze_for(ms * kNsPerMs);
+  node.freeze_for(from_ms(ms));
 }
 
 // The node stands still because it is at one task, and tells others so for as long as Beacon would.
-void ClusterWorld::keep_busy(ClusterNode& node, int64_t ns) {
-  const int64_t told_ns = std::min(ns, node.options().cluster_busy_timeout_ms * kNsPerMs);
-  node.pause_for(ns);
-  tell_busy(node, reactor_.clock().mono_ns() + told_ns);
+void ClusterWorld::keep_busy(ClusterNode& node, Duration time) {
+  const Duration told = std::min(time, from_ms(node.options().cluster_busy_timeout_ms));
+  node.pause_for(time);
+  tell_busy(node, reactor_.clock().mono() + told);
 }
 
-void ClusterWorld::tell_busy(ClusterNode& node, int64_t until_ns) {
-  after(Beacon::kPeriodMs, [this, &node, until_ns, life = node.life()] {
+void ClusterWorld::tell_busy(ClusterNode& node, MonoTime until) {
+  after(Beacon::kPeriodMs, [this, &node, until, life = node.life()] {
     if (!node.running() || node.life() != life) return;
-    if (reactor_.clock().mono_ns() >= until_ns) return;
+    if (reactor_.clock().mono() >= until) return;
     node.say_busy();
-    tell_busy(node, until_ns);
+    tell_busy(node, until);
   });
 }
 
@@ -124,7 +124,7 @@ void ClusterWorld::tell_busy(ClusterNode& node, int64_t until_ns) {
 void ClusterWorld::lose_power_in_write(ClusterNode& node, uint64_t changes) {
   node.disk().power_off_after(changes, [this, &node] {
     net_.power_off(node.host());
-    reactor_.run_after_ns(0, [this, &node] {
+    reactor_.run_after(0s, [this, &node] {
       if (!node.running() || node.disk().powered()) return;
       mark("power lost in a write");
       lose_power(node);
@@ -143,7 +143,7 @@ void ClusterWorld::disk_fault(int kind) {
       const int64_t ms = up_to(random_.one_in(4) ? 4000 : 700);
       note(node.host() + ": the disk stalls for " + std::to_string(ms) + " ms");
       mark("stalled disks");
-      node.disk().stall_until(node.mono_ns() + ms * kNsPerMs);
+      node.disk().stall_until(node.mono() + from_ms(ms));
       break;
     }
     case 10:
@@ -268,7 +268,7 @@ void ClusterWorld::heal() {
   net_.set_latency(50, 500);
   for (const auto& node : nodes_) {
     node->disk().set_delay(3);
-    node->disk().stall_until(0);
+    node->disk().stall_until({});
     node->disk().fail_sync(0);
     node->disk().set_capacity(UINT64_MAX);
     node->disk().power_off_after(UINT64_MAX);

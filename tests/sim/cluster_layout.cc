@@ -81,7 +81,7 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
   if (story_.parts) (void)random_.one_in(8);  // The stories in seeds.txt count on this draw.
   knobs.drift_ppm = up_to(998) - 499;
   if (std::abs(knobs.drift_ppm) > 400) mark("clocks that drift");
-  knobs.boot_ns = up_to(1'000'000'000'000);
+  knobs.head_start = up_to(1000s);
   const size_t index = nodes_.size();
   nodes_.push_back(std::make_unique<ClusterNode>(
       reactor_, net_, random_.next(), std::move(knobs),

@@ -30,7 +30,7 @@ struct ClusterNode::Process {
       change_threads(node.marks_);
     }
     reactor.clock().drift(node.knobs_.drift_ppm);
-    reactor.clock().sleep_through(node.knobs_.boot_ns);
+    reactor.clock().sleep_through(node.knobs_.head_start);
     reactor.clock().step_wall(node.wall_step_us_);
     if (options.gateway_port == 0) return;
     GatewayHooks hooks;
@@ -76,7 +76,7 @@ struct ClusterNode::Process {
   void change_threads(MarkCounts& marks) {
     if (threaded->threads_in_use() > 0) ++marks["network threads changed"];
     options.network_threads = static_cast<int>(random.below(4));
-    reactor.run_after(static_cast<int64_t>(1 + random.below(1000)),
+    reactor.run_after(from_ms(static_cast<int64_t>(1 + random.below(1000))),
                       [this, &marks] { change_threads(marks); });
   }
 
@@ -180,22 +180,22 @@ std::shared_ptr<SimDisk> ClusterNode::replace_disk(std::shared_ptr<SimDisk> disk
   return std::exchange(disk_, std::move(disk));
 }
 
-void ClusterNode::pause_for(int64_t ns) {
+void ClusterNode::pause_for(Duration time) {
   if (!running()) return;
   // When it goes on, it may see its sockets before its timers.
-  process_->reactor.pause_for(ns + static_cast<int64_t>(random_.below(2'000'000)));
-  net_.pause(host_, ns);
+  process_->reactor.pause_for(time + Duration(random_.below(2'000'000)));
+  net_.pause(host_, time);
   process_->reactor.post([] {});  // The pause may have cut a turn short, which must end then.
 }
 
-void ClusterNode::freeze_for(int64_t ns) {
+void ClusterNode::freeze_for(Duration time) {
   if (!running()) return;
-  process_->reactor.freeze_for(ns);
-  pause_for(ns);
+  process_->reactor.freeze_for(time);
+  pause_for(time);
 }
 
-int64_t ClusterNode::mono_ns() const {
-  return (process_ != nullptr ? process_->reactor.clock() : reactor_.clock()).mono_ns();
+MonoTime ClusterNode::mono() const {
+  return (process_ != nullptr ? process_->reactor.clock() : reactor_.clock()).mono();
 }
 
 void ClusterNode::say_busy() {

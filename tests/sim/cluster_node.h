@@ -39,7 +39,7 @@ class ClusterNode {
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
     size_t link_queue_bytes = PeerOptions().max_queue_bytes;
     int64_t drift_ppm = 0;
-    int64_t boot_ns = 0;  // that its machine is older than the simulation
+    Duration head_start = 0s;  // by which its machine is older than the simulation
   };
   // Called in an event of the process, which must not be destroyed in it.
   struct Hooks {
@@ -87,11 +87,11 @@ class ClusterNode {
   // Returns the old disk. Without a `disk` the new one is empty, so the next process has another
   // store. REQUIRES: !running().
   std::shared_ptr<SimDisk> replace_disk(std::shared_ptr<SimDisk> disk = nullptr);
-  void pause_for(int64_t ns);
+  void pause_for(Duration time);
   // Its clocks stand still too, and stay behind until its next process starts.
-  void freeze_for(int64_t ns);
+  void freeze_for(Duration time);
   // The time that its process and its disk go by.
-  int64_t mono_ns() const;
+  MonoTime mono() const;
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
   void step_wall(int64_t us);

@@ -10,7 +10,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kPatienceNs = 1'500'000'000;
+constexpr Duration kPatience = 1500ms;
 constexpr uint64_t kOperatorLookMs = 150;
 
 // Of a map of RESP2.
@@ -43,7 +43,7 @@ ClusterOperator::ClusterOperator(size_t nodes, SimReactor& reactor, Random& rand
 void ClusterOperator::start() { look_later(); }
 
 void ClusterOperator::look_later() {
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(kOperatorLookMs)), [this] {
+  reactor_.run_after(from_ms(1 + static_cast<int64_t>(random_.below(kOperatorLookMs))), [this] {
     look();
     look_later();
   });
@@ -59,14 +59,14 @@ void ClusterOperator::look() {
     ask({"SHARD", "INFO"});
   } else if (!asker_.waits()) {
     ask({"SHARD", "INFO"});
-  } else if (reactor_.clock().mono_ns() - asker_.asked_ns() > kPatienceNs) {
+  } else if (reactor_.clock().mono() - asker_.asked_at() > kPatience) {
     asker_.disconnect();
     node_ = random_.below(nodes_);
   }
 }
 
 void ClusterOperator::ask(Request request) {
-  asker_.ask(std::move(request), reactor_.clock().mono_ns());
+  asker_.ask(std::move(request), reactor_.clock().mono());
 }
 
 // --- what is to be done ---

@@ -71,7 +71,7 @@ void ClusterWorld::try_slow_node() {
   const int64_t turn_ms = 110 + up_to(500);
   for (int turn = 0; std::ranges::none_of(nodes_, leads); ++turn) {
     if (turn == kMaxTurns) throw Violation("I48: no primary while " + slow.host() + " is slow");
-    keep_busy(slow, turn_ms * kNsPerMs);
+    keep_busy(slow, from_ms(turn_ms));
     reactor_.run_for(turn_ms + 3);
   }
   start(former);
@@ -113,7 +113,7 @@ void ClusterWorld::try_long_search() {
   note("a trial runs " + search[0] + " in a backlog at " + client->door());
   const std::vector<Epoch> before = epochs();
   const std::vector<uint64_t> reads_before = waited_reads();
-  const int64_t usual_read_ns = std::exchange(read_ns_, 150 * kNsPerMs);
+  const Duration usual_read = std::exchange(read_time_, 150ms);
   client->send(search);
   for (int64_t i = 0; i < kTurns; ++i) {
     other->send({"LMOVE", queue, queue, "LEFT", "RIGHT"});
@@ -129,7 +129,7 @@ void ClusterWorld::try_long_search() {
     throw Violation("C32: " + search[0] + " in a backlog returns " + reply.text);
   }
   reactor_.run_for(500);
-  read_ns_ = usual_read_ns;
+  read_time_ = usual_read;
   const std::vector<uint64_t> reads = waited_reads();  // before the oracles read the list
   settle("a long search");
   if (epochs() != before) throw Violation("C32: an epoch changes after a long search");

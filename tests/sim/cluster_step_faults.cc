@@ -27,11 +27,11 @@ ptrdiff_t count_calls(const ShardStep& step, ShardCall::Kind kind) {
 }
 
 // A long script keeps its locks for long too, but it gets one answer after another.
-bool has_overdue_lock(ClusterNode& node, ShardId shard, std::map<AttemptId, int64_t>& tried_ns,
-                      int64_t now_ns) {
+bool has_overdue_lock(ClusterNode& node, ShardId shard, std::map<AttemptId, MonoTime>& tried_at,
+                      MonoTime now) {
   const KeyLocks::Owner* oldest = node.server().shards().find(shard)->locks().holder(kAllSlots);
-  return oldest != nullptr && oldest->overdue(node.server().clock().mono_ns()) &&
-         now_ns - tried_ns[oldest->attempt] > KeyLocks::kOverdueNs;
+  return oldest != nullptr && oldest->overdue(node.server().clock().mono()) &&
+         now - tried_at[oldest->attempt] > KeyLocks::kOverdueTime;
 }
 
 }  // namespace
@@ -52,10 +52,10 @@ void ClusterWorld::aim_at_step() { aims_.insert(random_.below(std::size(kAims)))
 bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& step) {
   const auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && tried->outcome == Tried::kLocked) mark("conflicts of locks");
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (tried != nullptr && tried->round > 0) tried_ns_[step.attempt] = now_ns;
+  const MonoTime now = reactor_.clock().mono();
+  if (tried != nullptr && tried->round > 0) tried_at_[step.attempt] = now;
   if (conflicts_on_trial_ && step.body == ShardStep::Body(Ask{.busy = true}) &&
-      has_overdue_lock(from, step.participant, tried_ns_, now_ns)) {
+      has_overdue_lock(from, step.participant, tried_at_, now)) {
     throw Violation("C28: transactions wait for each other in vain");
   }
   if (decisions_late_ms_ > 0 && to != 0 && std::holds_alternative<Decided>(step.body)) {
@@ -100,7 +100,8 @@ bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& ste
 }
 
 void ClusterWorld::carry(const Sent& sent, int64_t us) {
-  reactor_.run_after_us(us, [this, sent] { nodes_[sent.to - 1]->take_step(sent.from, sent.step); });
+  reactor_.run_after(us * 1us,
+                     [this, sent] { nodes_[sent.to - 1]->take_step(sent.from, sent.step); });
 }
 
 bool ClusterWorld::mishandle(const Sent& sent) {
@@ -123,7 +124,7 @@ bool ClusterWorld::mishandle(const Sent& sent) {
 // If this is the last answer that the home needs, it decides within a few turns.
 void ClusterWorld::carry_to_decision(const Sent& pledged) {
   carry(pledged, kHopUs);
-  reactor_.run_after_us(2 * kHopUs, [this, pledged] {
+  reactor_.run_after(2 * kHopUs * 1us, [this, pledged] {
     ClusterNode& node = *nodes_[pledged.to - 1];
     Shard* home = node.shard(pledged.step.attempt.home);
     if (home == nullptr || home->commit_seq() == home->last_seq() ||
@@ -190,7 +191,7 @@ bool ClusterWorld::ask_old_home(const Sent& sent) {
 
 // Steps still reach a node that is cut off, as other links would carry them in a larger cluster.
 void ClusterWorld::strike(ClusterNode& node, ShardId shard, int64_t in_us) {
-  reactor_.run_after_us(in_us, [this, &node, shard, life = node.life()] {
+  reactor_.run_after(in_us * 1us, [this, &node, shard, life = node.life()] {
     if (calm_ || !node.running() || node.life() != life) return;
     const int64_t ms = 200 + up_to(1000);
     const uint64_t kind = random_.below(8);
@@ -198,7 +199,7 @@ void ClusterWorld::strike(ClusterNode& node, ShardId shard, int64_t in_us) {
     if (kind == 1) return lose_power(node);
     if (kind == 2) {
       note(node.host() + " stands still for " + std::to_string(ms) + " ms");
-      return node.pause_for(ms * kNsPerMs);
+      return node.pause_for(from_ms(ms));
     }
     lonely_until_ms_[node.number()] = now_ms() + ms;
     if (kind > 4) return cut_off_from_members(node, ms);

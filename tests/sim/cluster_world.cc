@@ -34,12 +34,12 @@ ClusterWorld::ClusterWorld(uint64_t seed) : story_(seed), random_(seed), net_(re
   chaos_ms_ = 1500 + up_to(1500);
   fault_every_ms_ = 200 + up_to(800);
   mishap_percent_ = random_.one_in(4) ? 0 : random_.below(10);
-  reactor_.set_turn_window(100'000);  // Most of a seed's time would go into the ends of turns.
+  reactor_.set_turn_window(100us);  // Most of a seed's time would go into the ends of turns.
 }
 
 ClusterWorld::~ClusterWorld() = default;
 
-int64_t ClusterWorld::now_ms() { return reactor_.clock().mono_ns() / 1'000'000; }
+int64_t ClusterWorld::now_ms() { return reactor_.clock().mono().time_since_epoch() / 1ms; }
 
 void ClusterWorld::note(const std::string& what) {
   reactor_.trace(what);
@@ -175,9 +175,9 @@ void ClusterWorld::lose_power(ClusterNode& node) {
 void ClusterWorld::charge_read(ClusterNode& node) {
   if (reactor_.running() != node.host() || !node.running()) return;
   if (unpaid_reads_[node.number()]++ > 0) return;
-  reactor_.run_after_ns(0, [this, &node] {
+  reactor_.run_after(0s, [this, &node] {
     mark("turns that waited for reads");
-    keep_busy(node, std::exchange(unpaid_reads_[node.number()], 0) * read_ns_);
+    keep_busy(node, std::exchange(unpaid_reads_[node.number()], 0) * read_time_);
   });
 }
 
@@ -187,7 +187,7 @@ void ClusterWorld::ended(ClusterNode& node, ExitCode code, const std::string& wh
   if (code == ExitCode::kIoError) mark("failed logs");
   if (code == ExitCode::kOk) mark("stopped in order");
   if (code == ExitCode::kAgain) mark("started anew");
-  reactor_.run_after_ns(0, [this, &node, code, why, life = node.life()] {
+  reactor_.run_after(0s, [this, &node, code, why, life = node.life()] {
     if (why.starts_with("deposed")) throw Violation("C33: " + node.host() + " ends: " + why);
     if (!node.running() || node.life() != life) return;
     if (code == ExitCode::kIoError) {

@@ -141,7 +141,10 @@ class ClusterWorld {
   void note_primaries(const ClusterNode& node);
   void mark(const std::string& name) { ++marks_[name]; }
   int64_t up_to(int64_t most) { return static_cast<int64_t>(random_.below(uint64_t(most) + 1)); }
-  void after(int64_t ms, std::function<void()> task) { reactor_.run_after(ms, std::move(task)); }
+  Duration up_to(Duration most) { return Duration(up_to(most / 1ns)); }
+  void after(int64_t ms, std::function<void()> task) {
+    reactor_.run_after(from_ms(ms), std::move(task));
+  }
   ClusterNode& any() { return *nodes_[random_.below(nodes_.size())]; }
   // The nodes that keep data come first, and lone gateways after them.
   std::span<const std::unique_ptr<ClusterNode>> keepers() const;
@@ -179,8 +182,8 @@ class ClusterWorld {
   void lose_power_in_write(ClusterNode& node, uint64_t changes);
   void stand_still(ClusterNode& node, int64_t ms);
   void freeze(ClusterNode& node, int64_t ms);
-  void keep_busy(ClusterNode& node, int64_t ns);
-  void tell_busy(ClusterNode& node, int64_t until_ns);
+  void keep_busy(ClusterNode& node, Duration time);
+  void tell_busy(ClusterNode& node, MonoTime until);
   void partition();
   void cut_pair();
   void swizzle();
@@ -315,12 +318,12 @@ class ClusterWorld {
   int64_t pledges_late_ms_ = 0;                // A trial keeps writers from pledging for so long.
   std::set<size_t> aims_;                      // the kinds of steps that get the next blows
   std::map<ShardId, Sent> first_tries_;        // the newest of each participant
-  std::map<AttemptId, int64_t> tried_ns_;      // when each last had a round other than its first
+  std::map<AttemptId, MonoTime> tried_at_;     // when each last had a round other than its first
   std::map<NodeId, int64_t> lonely_until_ms_;  // Only steps reach these nodes.
   std::map<NodeId, int64_t> unpaid_reads_;     // on the spot, in the present turn
 
   // Knobs.
-  int64_t read_ns_ = 100'000;    // what a read on the spot takes
+  Duration read_time_ = 100us;   // what a read on the spot takes
   uint64_t mishap_percent_ = 0;  // of the steps
   std::vector<int> enabled_;     // faults
   int64_t fault_every_ms_ = 1;

@@ -10,7 +10,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kThinkMs = 120;
-constexpr int64_t kCoordinatorPatienceNs = 1'000'000'000;
+constexpr Duration kCoordinatorPatience = 1s;
 constexpr uint64_t kShards = 2;
 
 }  // namespace
@@ -32,20 +32,20 @@ CoordinatorClient::CoordinatorClient(std::vector<std::string> coordinators,
 void CoordinatorClient::start() { think(); }
 
 void CoordinatorClient::think() {
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(kThinkMs)), [this] {
+  reactor_.run_after(from_ms(1 + static_cast<int64_t>(random_.below(kThinkMs))), [this] {
     act();
     think();
   });
 }
 
 void CoordinatorClient::act() {
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   if (!asker_.connected()) {
     asker_.connect(coordinators_[random_.below(coordinators_.size())]);
   } else if (!asker_.waits()) {
     known_ = told_.revision;
-    asker_.ask(next(), now_ns);
-  } else if (now_ns - asker_.asked_ns() > kCoordinatorPatienceNs) {
+    asker_.ask(next(), now);
+  } else if (now - asker_.asked_at() > kCoordinatorPatience) {
     asker_.disconnect();
   }
 }

@@ -103,11 +103,11 @@ FeedReader::FeedReader(std::vector<std::string> servers, SimReactor& reactor, Co
              {[this](const Request&, const Reply&) { asker_.disconnect(); }, [] {}}) {}
 
 void FeedReader::start() {
-  reactor_.run_after(kAskMs, [this] {
+  reactor_.run_after(from_ms(kAskMs), [this] {
     if (stopped_) return asker_.disconnect();
     if (asker_.connected()) asker_.disconnect();
     if (asker_.connect(servers_[at_++ % servers_.size()])) {
-      asker_.ask({"FEED", "CREATE", "changes", "MATCH", "*"}, reactor_.clock().mono_ns());
+      asker_.ask({"FEED", "CREATE", "changes", "MATCH", "*"}, reactor_.clock().mono());
     }
     start();
   });

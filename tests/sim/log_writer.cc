@@ -10,7 +10,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kLogThinkMs = 40;
-constexpr int64_t kLogPatienceNs = 1'500'000'000;
+constexpr Duration kLogPatience = 1500ms;
 constexpr std::string_view kName = "log";
 
 std::string record(uint64_t number, size_t padding) {
@@ -31,7 +31,7 @@ LogWriter::LogWriter(std::vector<std::string> coordinators, std::vector<std::str
               [this] { begin_anew(); }}) {}
 
 void LogWriter::think() {
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(kLogThinkMs)), [this] {
+  reactor_.run_after(from_ms(1 + static_cast<int64_t>(random_.below(kLogThinkMs))), [this] {
     act();
     think();
   });
@@ -45,14 +45,14 @@ void LogWriter::begin_anew() {
 
 void LogWriter::act() {
   if (finished()) return;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   if (!asker_.connected()) {
     const auto& hosts = step_ == Step::kCreate ? coordinators_ : servers_;
     if (host_.empty()) host_ = hosts[random_.below(hosts.size())];
     asker_.connect(std::exchange(host_, {}));
   } else if (!asker_.waits()) {
-    asker_.ask(next(), now_ns);
-  } else if (now_ns - asker_.asked_ns() > kLogPatienceNs) {
+    asker_.ask(next(), now);
+  } else if (now - asker_.asked_at() > kLogPatience) {
     begin_anew();
   }
 }
@@ -119,7 +119,7 @@ void LogWriter::refused(const Request& asked, const Reply& reply) {
     may_begin_ = answered_.number;
     return asker_.ask(
         {"WAL", "TRIM", std::string(kName), std::to_string(answered_.lsn), "FENCE", fence_},
-        reactor_.clock().mono_ns());
+        reactor_.clock().mono());
   }
   if (reply.code() == "TRIMMED") throw Violation("C11: " + asked[3] + " was not trimmed");
   begin_anew();

@@ -7,13 +7,13 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kCalmNs = 60'000 * ProtocolWorld::kMs;
-constexpr int64_t kLateNs = 2'500 * ProtocolWorld::kMs;  // what was sent before has arrived
+constexpr Duration kCalmTime = 60s;
+constexpr Duration kLateTime = 2500ms;  // what was sent before has arrived
 
 }  // namespace
 
 void ProtocolWorld::schedule_fault() {
-  after(1 + up_to(fault_every_ns_), [this] {
+  after(1ns + up_to(fault_every_), [this] {
     if (calm_) return;
     one_fault();
     schedule_fault();
@@ -36,11 +36,11 @@ void ProtocolWorld::one_fault() {
       break;
     case 3:
       mark("pauses");
-      replica.pause_for(up_to(random_.one_in(5) ? 8000 * kMs : 700 * kMs));
+      replica.pause_for(up_to(random_.one_in(5) ? 8s : 700ms));
       break;
     case 4:
       mark("slow disks");
-      replica.disk_ns = 1 + up_to(random_.one_in(4) ? 4000 * kMs : 50 * kMs);
+      replica.disk_time = 1ns + up_to(random_.one_in(4) ? 4s : 50ms);
       break;
     case 5:
     case 6:
@@ -55,14 +55,14 @@ void ProtocolWorld::one_fault() {
       break;
     case 10:
       mark("false suspicions");
-      primary_seen_ns_ = now_ - 1000 * kMs;
+      primary_seen_at_ = now_ - 1s;
       break;
     case 11:
       if (!coordinated_) break;
       mark("crashes of the coordinator");
       coordinator_.reset();
       ++coordinator_life_;
-      after(1 + up_to(800 * kMs), [this, life = coordinator_life_] {
+      after(1ns + up_to(800ms), [this, life = coordinator_life_] {
         if (life != coordinator_life_) return;
         coordinator_ = std::make_unique<ViewChange>(ViewChange::Options{}, record_);
       });
@@ -88,12 +88,12 @@ void ProtocolWorld::one_fault() {
     case 18:
       if (SimReplica* leads = leader()) {
         leads->step(HandOver{replica.self()});
-        const int64_t begin = up_to(40 * kMs);
-        cut_off(leads->self().node, begin, begin + up_to(400 * kMs));
+        const Duration begin = up_to(40ms);
+        cut_off(leads->self().node, begin, begin + up_to(400ms));
       }
       break;
     case 19:
-      if (SimReplica* leads = leader()) crash(*leads, 1 + up_to(60 * kMs));
+      if (SimReplica* leads = leader()) crash(*leads, 1ns + up_to(60ms));
       break;
     default:
       draw_knobs();
@@ -102,20 +102,20 @@ void ProtocolWorld::one_fault() {
 }
 
 void ProtocolWorld::crash(SimReplica& replica) {
-  crash(replica, 1 + up_to(random_.one_in(4) ? 5000 * kMs : 300 * kMs));
+  crash(replica, 1ns + up_to(random_.one_in(4) ? 5s : 300ms));
 }
 
-void ProtocolWorld::crash(SimReplica& replica, int64_t down_ns) {
+void ProtocolWorld::crash(SimReplica& replica, Duration down_time) {
   if (!replica.alive()) return;
   mark("crashes");
   note(replica.self(), "crashes");
   replica.crash();
-  after(down_ns, [this, &replica, life = replica.life()] {
+  after(down_time, [this, &replica, life = replica.life()] {
     if (replica.life() == life) replica.start();
   });
 }
 
-void ProtocolWorld::cut_off(NodeId node, int64_t begin_ns, int64_t end_ns) {
+void ProtocolWorld::cut_off(NodeId node, Duration begin, Duration end) {
   const auto set = [this, node](bool cut) {
     for (NodeId other = 0; other <= replicas_.size(); ++other) {
       for (const auto& link : {std::pair(node, other), std::pair(other, node)}) {
@@ -127,8 +127,8 @@ void ProtocolWorld::cut_off(NodeId node, int64_t begin_ns, int64_t end_ns) {
       }
     }
   };
-  after(begin_ns, [set] { set(true); });
-  after(end_ns, [set] { set(false); });
+  after(begin, [set] { set(true); });
+  after(end, [set] { set(false); });
 }
 
 // Another leader is made while the present one hears of nothing: the time of leases.
@@ -136,18 +136,18 @@ void ProtocolWorld::coup() {
   SimReplica* leads = leader();
   if (leads == nullptr) return;
   mark("leaders cut off");
-  primary_seen_ns_ = now_ - 1000 * kMs;
-  cut_off(leads->self().node, 0, up_to(1000 * kMs));
+  primary_seen_at_ = now_ - 1s;
+  cut_off(leads->self().node, 0s, up_to(1s));
 }
 
 void ProtocolWorld::slow_node(NodeId node) {
   mark("slow links");
-  const int64_t in = up_to(300 * kMs), out = up_to(300 * kMs);
+  const Duration in = up_to(300ms), out = up_to(300ms);
   for (NodeId other = 0; other <= replicas_.size(); ++other) {
     slow_[{node, other}] = out;
     slow_[{other, node}] = in;
   }
-  after(1 + up_to(5000 * kMs), [this] { slow_.clear(); });
+  after(1ns + up_to(5s), [this] { slow_.clear(); });
 }
 
 void ProtocolWorld::partition() {
@@ -160,24 +160,24 @@ void ProtocolWorld::partition() {
       if (side[a] != side[b] && (!one_way || side[a])) cut_.insert({a, b});
     }
   }
-  after(1 + up_to(random_.one_in(4) ? 6000 * kMs : 800 * kMs), [this] { cut_.clear(); });
+  after(1ns + up_to(random_.one_in(4) ? 6s : 800ms), [this] { cut_.clear(); });
 }
 
 // Links are closed one by one and opened in another order (FoundationDB's swizzle-clogging).
 void ProtocolWorld::swizzle() {
   mark("clogs");
-  int64_t at = 0;
+  Duration at = 0s;
   for (const auto& replica : replicas_) {
     if (random_.one_in(3)) continue;
     const NodeId node = replica->self().node;
-    at += up_to(200 * kMs);
+    at += up_to(200ms);
     after(at, [this, node] {
       for (NodeId other = 0; other <= replicas_.size(); ++other) {
         cut_.insert({node, other});
         cut_.insert({other, node});
       }
     });
-    after(500 * kMs + up_to(2000 * kMs), [this, node] {
+    after(500ms + up_to(2s), [this, node] {
       for (NodeId other = 0; other <= replicas_.size(); ++other) {
         cut_.erase({node, other});
         cut_.erase({other, node});
@@ -257,9 +257,9 @@ void ProtocolWorld::heal() {
   cut_.clear();
   slow_.clear();
   for (const auto& replica : replicas_) {
-    replica->disk_ns = kMs;
+    replica->disk_time = 1ms;
     if (!replica->alive()) replica->start();
-    replica->pause_for(0);
+    replica->pause_for(0s);
   }
   if (coordinated_ && coordinator_ == nullptr) {
     ++coordinator_life_;
@@ -284,11 +284,11 @@ bool ProtocolWorld::converged() {
 // Without faults something is committed, and then all members have the same log.
 void ProtocolWorld::come_together() {
   const size_t before = ledger_.size();
-  const int64_t end = now_ + kCalmNs;
+  const BootTime end = now_ + kCalmTime;
   quiet_ = false;
   while (now_ < end) {
     heal();
-    run_until(now_ + 200 * kMs);
+    run_until(now_ + 200ms);
     quiet_ = ledger_.size() > before;
     if (quiet_ && converged()) return;
   }
@@ -299,7 +299,7 @@ void ProtocolWorld::come_together() {
 void ProtocolWorld::calm() {
   calm_ = true;
   come_together();
-  run_until(now_ + kLateNs);
+  run_until(now_ + kLateTime);
   come_together();
   if (leader()->core()->members().size() < 3) return;
   half_connect();
@@ -311,11 +311,11 @@ void ProtocolWorld::calm() {
 }
 
 // One long turn, during which the member's beacon speaks for it.
-void ProtocolWorld::compute(SimReplica& slow, int64_t ns) {
+void ProtocolWorld::compute(SimReplica& slow, Duration time) {
   const MemberBusy busy{slow.self(), slow.core()->may_lead_from()};
-  slow.pause_for(ns);
-  for (const int64_t end = now_ + ns; now_ < end;) {
-    run_until(std::min(end, now_ + Beacon::kPeriodMs * kMs));
+  slow.pause_for(time);
+  for (const BootTime end = now_ + time; now_ < end;) {
+    run_until(std::min(end, now_ + from_ms(Beacon::kPeriodMs)));
     for (const auto& other : replicas_) {
       if (other.get() != &slow) other->step(busy);
     }
@@ -330,13 +330,13 @@ void ProtocolWorld::elect_beside_slow_member() {
   SimReplica& former = *leader();
   SimReplica& slow = any();
   const Epoch epoch = former.core()->epoch();
-  const int64_t turn_ns = 110 * kMs + up_to(2000 * kMs);
+  const Duration turn_time = 110ms + up_to(2s);
   quiet_ = random_.one_in(2);  // With writes, the slow member may have the longest log.
-  run_until(now_ + 100 * kMs);
+  run_until(now_ + 100ms);
   former.crash();
   if (&former == &slow) former.start();
   for (int turn = 0; turn < kMaxTurns; ++turn) {
-    compute(slow, turn_ns);
+    compute(slow, turn_time);
     if (ledger_.rbegin()->second.epoch > epoch) return;
   }
   violation("I48: no leader is elected while " + name(slow.self()) + " is slow");
@@ -353,9 +353,9 @@ void ProtocolWorld::half_connect() {
   const Epoch epoch = leads->core()->epoch();
   cut_.insert({leads->self().node, half.self().node});
   if (random_.one_in(2)) cut_.insert({half.self().node, leads->self().node});
-  run_until(now_ + 2000 * kMs);
+  run_until(now_ + 2s);
   cut_.clear();
-  run_until(now_ + 1000 * kMs);
+  run_until(now_ + 1s);
   if (leader() == leads && leads->core()->epoch() == epoch) return;
   violation("I39: the leader of epoch " + std::to_string(epoch) +
             " was deposed by a voter that it could not reach");
@@ -370,8 +370,8 @@ void ProtocolWorld::stall_leader() {
   if (coordinated_ && (view.write_quorum > others || view.fence_quorum() > others)) return;
   mark("stalled leaders");
   quiet_ = false;
-  leads->stall_for(5000 * kMs);
-  run_until(now_ + leads->options.disk_stall_ns + 2000 * kMs);
+  leads->stall_for(5s);
+  run_until(now_ + leads->options.stalled_after + 2s);
   const SimReplica* next = leader();
   if (next != nullptr && next != leads && !leads->core()->serving()) return;
   violation("I18: " + name(leads->self()) + " still leads although its disk stalled");

@@ -56,7 +56,7 @@ holdfast::SeedResult run_seed(uint64_t seed) {
   result.hash = world.trace_hash();
   result.marks = world.marks();
   result.faults = world.faults();
-  result.virtual_ms = world.now() / holdfast::ProtocolWorld::kMs;
+  result.virtual_ms = world.now().time_since_epoch() / std::chrono::milliseconds(1);
   return result;
 }
 

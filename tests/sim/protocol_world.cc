@@ -6,7 +6,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kChaosNs = 20'000 * ProtocolWorld::kMs;
+constexpr Duration kChaosTime = 20s;
 constexpr size_t kTimelineKept = 400;
 
 }  // namespace
@@ -40,9 +40,9 @@ ProtocolWorld::ProtocolWorld(uint64_t seed) : random_(seed) {
     replicas_.push_back(std::make_unique<SimReplica>(*this, member));
     SimReplica& replica = *replicas_.back();
     replica.options = options;
-    replica.clock_offset_ns = up_to(1'000'000 * kMs);
-    replica.drift_ppm = up_to(900) - 450;
-    replica.disk_ns = 1 + up_to(random_.one_in(4) ? 30 * kMs : 3 * kMs);
+    replica.clock_offset = up_to(1000s);
+    replica.drift_ppm = static_cast<int64_t>(random_.below(901)) - 450;
+    replica.disk_time = 1ns + up_to(random_.one_in(4) ? 30ms : 3ms);
   }
   if (coordinated_) record_.active = {0, ViewPhase::kActive, members[0], members, write_quorum_};
 }
@@ -60,14 +60,14 @@ void ProtocolWorld::draw_profile() {
 void ProtocolWorld::draw_knobs() {
   loss_percent_ = random_.one_in(2) ? random_.below(30) : 0;
   double_percent_ = random_.one_in(2) ? random_.below(30) : 0;
-  delay_ns_ = 1 + up_to(random_.one_in(3) ? 40 * kMs : 2 * kMs);
-  rarely_delay_ns_ = 1 + up_to(2000 * kMs);
+  delay_ = 1ns + up_to(random_.one_in(3) ? 40ms : 2ms);
+  rarely_delay_ = 1ns + up_to(2s);
   late_one_in_ = random_.one_in(4) ? 5 : 50;
-  snapshot_ns_ = 1 + up_to(random_.one_in(2) ? 50 * kMs : 1000 * kMs);
+  snapshot_time_ = 1ns + up_to(random_.one_in(2) ? 50ms : 1s);
   for (int fault = 0; fault < kFaultKinds; ++fault) {
     if (random_.one_in(2)) enabled_.insert(fault);
   }
-  fault_every_ns_ = 20 * kMs + up_to(1500 * kMs);
+  fault_every_ = 20ms + up_to(1500ms);
   if (profile_ == Profile::kMixed) return;
   if (profile_ == Profile::kLeases) enabled_ = {3, 5, 10, 12, 15, 16, 17, 18};
   if (profile_ == Profile::kElections) enabled_ = {0, 1, 4, 5, 7, 12, 13, 15, 16, 19};
@@ -75,29 +75,30 @@ void ProtocolWorld::draw_knobs() {
   if (profile_ == Profile::kCatchUp) {
     enabled_ = {0, 4, 5, 7, 14, 15, 17, 19};
     late_one_in_ = 4;
-    snapshot_ns_ = 1 + up_to(1500 * kMs);
+    snapshot_time_ = 1ns + up_to(1500ms);
   }
-  fault_every_ns_ = 20 * kMs + up_to(400 * kMs);
+  fault_every_ = 20ms + up_to(400ms);
 }
 
 // --- the machine ---
 
-void ProtocolWorld::after(int64_t ns, std::function<void()> task) {
-  tasks_.push({now_ + std::max<int64_t>(ns, 0), ++order_, std::move(task)});
+void ProtocolWorld::after(Duration time, std::function<void()> task) {
+  tasks_.push({now_ + std::max(time, Duration()), ++order_, std::move(task)});
 }
 
-void ProtocolWorld::run_until(int64_t ns) {
-  while (!tasks_.empty() && tasks_.top().at <= ns) {
+void ProtocolWorld::run_until(BootTime time) {
+  while (!tasks_.empty() && tasks_.top().at <= time) {
     Task task = tasks_.top();
     tasks_.pop();
     now_ = task.at;
     task.run();
   }
-  now_ = ns;
+  now_ = time;
 }
 
 void ProtocolWorld::note(const Member& who, const std::string& what) {
-  const std::string line = std::to_string(now_ / kMs) + " ms  " + name(who) + " " + what;
+  const std::string line =
+      std::to_string(now_.time_since_epoch() / 1ms) + " ms  " + name(who) + " " + what;
   for (const char c : line) hash_ = (hash_ ^ static_cast<unsigned char>(c)) * 0x100000001b3ULL;
   timeline_.push_back(line);
   if (timeline_.size() > kTimelineKept) timeline_.pop_front();
@@ -115,7 +116,7 @@ SimReplica* ProtocolWorld::find(const Member& member) {
 SimReplica* ProtocolWorld::leader() {
   SimReplica* found = nullptr;
   for (const auto& replica : replicas_) {
-    if (!replica->running() || !replica->core()->accepting(replica->local_ns())) continue;
+    if (!replica->running() || !replica->core()->accepting(replica->local_time())) continue;
     if (found == nullptr || found->core()->epoch() < replica->core()->epoch())
       found = replica.get();
   }
@@ -125,7 +126,7 @@ SimReplica* ProtocolWorld::leader() {
 SimReplica& ProtocolWorld::any() { return *replicas_[random_.below(replicas_.size())]; }
 
 void ProtocolWorld::send(const Message& message) {
-  hash_ = hash_ * 31 + message.body.index() + uint64_t(now_);
+  hash_ = hash_ * 31 + message.body.index() + uint64_t(now_.time_since_epoch() / 1ns);
   if (cut_.contains({message.from.node, message.to.node})) return;
   if (!calm_ && random_.below(100) < loss_percent_) {
     mark("messages lost");
@@ -134,7 +135,7 @@ void ProtocolWorld::send(const Message& message) {
   const int copies = !calm_ && random_.below(100) < double_percent_ ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
     const bool late = !calm_ && random_.one_in(late_one_in_);
-    int64_t delay = 1 + up_to(calm_ ? kMs : late ? rarely_delay_ns_ : delay_ns_);
+    Duration delay = 1ns + up_to(calm_ ? 1ms : late ? rarely_delay_ : delay_);
     const auto slow = slow_.find({message.from.node, message.to.node});
     if (slow != slow_.end()) delay += slow->second;
     // To the node: whether its store is the one that is meant is for the core to see.
@@ -157,17 +158,17 @@ void ProtocolWorld::run() {
   if (spare_) tell_views();
   client();
   schedule_fault();
-  run_until(kChaosNs);
+  run_until(BootTime(kChaosTime));
   calm();
 }
 
 // --- clients ---
 
 void ProtocolWorld::client() {
-  after(1 + up_to(20 * kMs), [this] {
+  after(1ns + up_to(20ms), [this] {
     SimReplica& replica = any();
     if (replica.running()) {
-      if (!quiet_ && replica.core()->accepting(replica.local_ns())) propose(replica);
+      if (!quiet_ && replica.core()->accepting(replica.local_time())) propose(replica);
       if (random_.one_in(2)) ask_read(any());
       if (profile_ == Profile::kCatchUp && random_.one_in(8)) any().checkpoint();
     }
@@ -194,7 +195,7 @@ void ProtocolWorld::propose(SimReplica& replica) {
 
 void ProtocolWorld::ask_read(SimReplica& replica) {
   if (!replica.running() || !replica.core()->serving()) return;
-  if (replica.core()->lease_valid(replica.local_ns())) {
+  if (replica.core()->lease_valid(replica.local_time())) {
     mark("reads under a lease");
     if (replica.core()->committed().seq < acked_) violation("I21: a stale read under a lease");
     return;
@@ -281,7 +282,7 @@ void ProtocolWorld::check_leases(const SimReplica& leader) {
   for (const auto& other : replicas_) {
     if (other.get() == &leader || !other->running()) continue;
     const ReplicaCore& core = *other->core();
-    if (core.committed().seq < acked_ && core.lease_valid(other->local_ns())) {
+    if (core.committed().seq < acked_ && core.lease_valid(other->local_time())) {
       violation("I21: " + name(other->self()) + " holds a lease without " + std::to_string(acked_));
     }
   }
@@ -318,7 +319,7 @@ void ProtocolWorld::became_primary(SimReplica& replica) {
 }
 
 void ProtocolWorld::send_snapshot(SimReplica& from, const Member& to) {
-  const int64_t takes = 1 + up_to(snapshot_ns_);
+  const Duration takes = 1ns + up_to(snapshot_time_);
   after(takes, [this, leader = from.self(), to, life = from.life(), log = from.durable()] {
     SimReplica* source = find(leader);
     SimReplica* target = find(to);
@@ -335,7 +336,7 @@ void ProtocolWorld::send_snapshot(SimReplica& from, const Member& to) {
 // --- the coordinator ---
 
 void ProtocolWorld::coordinator_tick() {
-  after(10 * kMs, [this] {
+  after(10ms, [this] {
     if (coordinator_ != nullptr) {
       ViewChange::Actions actions;
       coordinator_->tick(now_, &actions);
@@ -396,7 +397,7 @@ void ProtocolWorld::exchange_in_order() {
 // A node hears of views that it is no member of, of the newest or late of another one, and members
 // of the learner.
 void ProtocolWorld::tell_views() {
-  after(1 + up_to(60 * kMs), [this] {
+  after(1ns + up_to(60ms), [this] {
     SimReplica& replica = any();
     const ShardRecord& told =
         told_.empty() || random_.one_in(2) ? record_ : told_[random_.below(told_.size())];
@@ -431,10 +432,10 @@ bool ProtocolWorld::primary_lost() {
   SimReplica* primary = find(record_.active.primary);
   const bool seen = primary != nullptr && primary->running() && primary->core()->serving() &&
                     primary->core()->epoch() == record_.active.epoch &&
-                    primary->core()->accepting(primary->local_ns()) &&
+                    primary->core()->accepting(primary->local_time()) &&
                     !cut_.contains({record_.active.primary.node, 0});
-  if (seen) primary_seen_ns_ = now_;
-  return now_ - primary_seen_ns_ > 250 * kMs;
+  if (seen) primary_seen_at_ = now_;
+  return now_ - primary_seen_at_ > 250ms;
 }
 
 void ProtocolWorld::coordinator_does(const ViewChange::Actions& actions) {
@@ -444,7 +445,7 @@ void ProtocolWorld::coordinator_does(const ViewChange::Actions& actions) {
       continue;
     }
     const ShardRecord record = std::get<ViewChange::Decide>(action).record;
-    after(1 + up_to(20 * kMs), [this, record, life = coordinator_life_] {
+    after(1ns + up_to(20ms), [this, record, life = coordinator_life_] {
       if (life != coordinator_life_) {  // it crashed meanwhile: proposed in vain, or not
         if (coordinator_ == nullptr && random_.one_in(2)) record_ = record;
         return;
@@ -453,7 +454,7 @@ void ProtocolWorld::coordinator_does(const ViewChange::Actions& actions) {
       planned_.clear();
       if (record.active.has(learner_)) learner_ = {};
       if (spare_) told_.push_back(record);
-      primary_seen_ns_ = now_;
+      primary_seen_at_ = now_;
       note(kCoordinatorMember, "decides: active " + std::to_string(record.active.epoch) + " of " +
                                    name(record.active.primary) + ", allocated " +
                                    std::to_string(record.allocated) + ", forming " +

@@ -66,13 +66,12 @@ class ProtocolWorld {
   // --- for replicas ---
   SimReplica* find(const Member& member);
   SimReplica* on_node(NodeId node) { return node == 0 ? nullptr : replicas_[node - 1].get(); }
-  static constexpr int64_t kMs = 1'000'000;
   static constexpr int kFaultKinds = 20;
-  int64_t now() const { return now_; }
+  BootTime now() const { return now_; }
   Random& random() { return random_; }
   bool coordinated() const { return coordinated_; }
   const Membership& first_members() const { return first_members_; }
-  void after(int64_t ns, std::function<void()> task);
+  void after(Duration time, std::function<void()> task);
   void send(const Message& message);
   static std::string name(const Member& member);
   void note(const Member& who, const std::string& what);
@@ -84,11 +83,11 @@ class ProtocolWorld {
   void heard_copies(SimReplica& leader);
   void read_ready(SimReplica& replica, uint64_t token, bool ok);
   void send_snapshot(SimReplica& from, const Member& to);
-  int64_t up_to(int64_t ns) { return static_cast<int64_t>(random_.below(uint64_t(ns) + 1)); }
+  Duration up_to(Duration most) { return Duration(random_.below(uint64_t(most / 1ns) + 1)); }
 
  private:
   struct Task {
-    int64_t at;
+    BootTime at;
     uint64_t order;
     std::function<void()> run;
     bool operator>(const Task& other) const {
@@ -100,7 +99,7 @@ class ProtocolWorld {
     Member replica;
   };
 
-  void run_until(int64_t ns);
+  void run_until(BootTime time);
   SimReplica& any();
   SimReplica* leader();
   void draw_profile();
@@ -115,10 +114,10 @@ class ProtocolWorld {
   void schedule_fault();
   void one_fault();
   void crash(SimReplica& replica);
-  void crash(SimReplica& replica, int64_t down_ns);
+  void crash(SimReplica& replica, Duration down_time);
   void partition();
   void swizzle();
-  void cut_off(NodeId node, int64_t begin_ns, int64_t end_ns);
+  void cut_off(NodeId node, Duration begin, Duration end);
   void slow_node(NodeId node);
   void coup();
   void damage(SimReplica& replica);
@@ -141,10 +140,10 @@ class ProtocolWorld {
   void stall_leader();
   void half_connect();
   void elect_beside_slow_member();
-  void compute(SimReplica& slow, int64_t ns);
+  void compute(SimReplica& slow, Duration time);
 
   SeededRandom random_;
-  int64_t now_ = 0;
+  BootTime now_;
   uint64_t order_ = 0;
   std::priority_queue<Task, std::vector<Task>, std::greater<>> tasks_;
   uint64_t hash_ = 0;
@@ -163,19 +162,19 @@ class ProtocolWorld {
 
   // Knobs.
   uint64_t loss_percent_ = 0, double_percent_ = 0;
-  int64_t delay_ns_ = 1, rarely_delay_ns_ = 1;
+  Duration delay_ = 1ns, rarely_delay_ = 1ns;
   uint64_t late_one_in_ = 50;
-  int64_t snapshot_ns_ = 1;
+  Duration snapshot_time_ = 1ns;
   std::set<int> enabled_;
-  int64_t fault_every_ns_ = 1;
+  Duration fault_every_ = 1ns;
   bool calm_ = false;
   bool quiet_ = false;  // no more proposals
 
-  std::set<std::pair<NodeId, NodeId>> cut_;            // from, to; node 0: the coordinator
-  std::map<std::pair<NodeId, NodeId>, int64_t> slow_;  // and what a message takes there
-  std::map<Seq, LogPosition> ledger_;                  // what was committed
-  Seq acked_ = 0;                                      // the highest that a client was told of
-  Membership committed_members_;                       // of an elected group
+  std::set<std::pair<NodeId, NodeId>> cut_;             // from, to; node 0: the coordinator
+  std::map<std::pair<NodeId, NodeId>, Duration> slow_;  // and what a message takes there
+  std::map<Seq, LogPosition> ledger_;                   // what was committed
+  Seq acked_ = 0;                                       // the highest that a client was told of
+  Membership committed_members_;                        // of an elected group
   std::map<Epoch, Member> primaries_;
   std::map<uint64_t, Read> reads_;
   uint64_t next_token_ = 1;
@@ -187,7 +186,7 @@ class ProtocolWorld {
   Member learner_;                           // not valid(): none
   std::vector<Member> planned_;              // of the next view, when the primary hands over
   uint64_t coordinator_life_ = 0;
-  int64_t primary_seen_ns_ = 0;
+  BootTime primary_seen_at_;
 };
 
 }  // namespace holdfast

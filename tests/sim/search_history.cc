@@ -46,20 +46,20 @@ std::string without_binary(std::string text) {
 
 }  // namespace
 
-int64_t SearchHistory::end_ns(size_t slot, size_t version) const {
-  return version + 1 < slots_[slot].size() ? slots_[slot][version + 1].known_ns : kNever;
+MonoTime SearchHistory::end_time(size_t slot, size_t version) const {
+  return version + 1 < slots_[slot].size() ? slots_[slot][version + 1].known_at : kNever;
 }
 
-size_t SearchHistory::first_version(size_t slot, int64_t at_ns) const {
+size_t SearchHistory::first_version(size_t slot, MonoTime at) const {
   size_t version = slots_[slot].size() - 1;
-  while (version > 0 && end_ns(slot, version - 1) >= at_ns) --version;
+  while (version > 0 && end_time(slot, version - 1) >= at) --version;
   return version;
 }
 
 const SearchHistory::Value* SearchHistory::find(const Search& search, const std::string& key,
                                                 const std::string& content) const {
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
-    for (size_t i = first_version(slot, search.asked_ns); i < slots_[slot].size(); ++i) {
+    for (size_t i = first_version(slot, search.asked_at); i < slots_[slot].size(); ++i) {
       const Values& values = slots_[slot][i].values;
       const auto found = values.find(key);
       if (found != values.end() && found->second->content == content) return found->second.get();
@@ -118,10 +118,9 @@ std::optional<SearchHistory::Fit> SearchHistory::fit(const Search& search, const
     if (const Expiry* expiry = value->expiry.get()) {
       const Version& set = slots_[slot][expiry->version];
       const bool early =
-          search.answered_ns - set.sent_ns < (expiry->after_ms - kExpirySlackMs) * kNsPerMs;
-      const bool late =
-          search.asked_ns - (expiry->after_ms + kExpirySlackMs) * kNsPerMs > set.known_ns;
-      may_be_there = expiry->shown_ns >= search.asked_ns && !(search.clocks_agree && late);
+          search.answered_at - set.sent_at < from_ms(expiry->after_ms - kExpirySlackMs);
+      const bool late = search.asked_at - from_ms(expiry->after_ms + kExpirySlackMs) > set.known_at;
+      may_be_there = expiry->shown_at >= search.asked_at && !(search.clocks_agree && late);
       may_be_gone = !(search.clocks_agree && early);
     }
     const Place place = search.query.place(key, value->document);
@@ -145,22 +144,21 @@ std::optional<SearchHistory::Fit> SearchHistory::fit(const Search& search, const
 SearchHistory::Counts SearchHistory::counts_of_shard(const Search& search,
                                                      const std::vector<Fits>& fits,
                                                      uint32_t shard) const {
-  std::set<int64_t> moments;
+  std::set<MonoTime> moments;
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
     if (search.shards[slot] != shard) continue;
     for (const Fit& each : fits[slot]) {
-      moments.insert(std::max(search.asked_ns, slots_[slot][each.version].sent_ns));
+      moments.insert(std::max(search.asked_at, slots_[slot][each.version].sent_at));
     }
   }
   Counts all;
-  for (const int64_t at_ns : moments) {
+  for (const MonoTime at : moments) {
     Counts then{{0, 0}};
     for (size_t slot = 0; slot < slots_.size(); ++slot) {
       if (search.shards[slot] != shard) continue;
       Counts of_slot;
       for (const Fit& each : fits[slot]) {
-        if (slots_[slot][each.version].sent_ns > at_ns || end_ns(slot, each.version) < at_ns)
-          continue;
+        if (slots_[slot][each.version].sent_at > at || end_time(slot, each.version) < at) continue;
         of_slot.insert(each.counts.begin(), each.counts.end());
       }
       then = sums_of(then, of_slot);
@@ -171,13 +169,13 @@ SearchHistory::Counts SearchHistory::counts_of_shard(const Search& search,
 }
 
 void SearchHistory::learn(const Search& search, size_t slot, const Fits& fits) {
-  int64_t& known_ns = slots_[slot][fits.front().version].known_ns;
-  if (known_ns == kNever) ++marks_["searches that showed a write before its reply"];
-  known_ns = std::min(known_ns, search.answered_ns);
+  MonoTime& known_at = slots_[slot][fits.front().version].known_at;
+  if (known_at == kNever) ++marks_["searches that showed a write before its reply"];
+  known_at = std::min(known_at, search.answered_at);
   for (const auto& expiry : fits.front().expired) {
     const auto needs_it = [&expiry](const Fit& each) { return each.expired.contains(expiry); };
-    if (expiry->shown_ns != kNever || !std::ranges::all_of(fits, needs_it)) continue;
-    expiry->shown_ns = search.answered_ns;
+    if (expiry->shown_at != kNever || !std::ranges::all_of(fits, needs_it)) continue;
+    expiry->shown_at = search.answered_at;
     ++marks_["searches that showed an expiry"];
   }
 }
@@ -186,7 +184,7 @@ void SearchHistory::judge(const Search& search, const Reply& reply) {
   const Page page = read_page(search, reply);
   std::vector<Fits> fits(slots_.size());
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
-    for (size_t i = first_version(slot, search.asked_ns); i < slots_[slot].size(); ++i) {
+    for (size_t i = first_version(slot, search.asked_at); i < slots_[slot].size(); ++i) {
       if (std::optional<Fit> found = fit(search, page, slot, i)) fits[slot].push_back(*found);
     }
     if (fits[slot].empty()) refute(search, reply, "fits no version of the keys of " + tag(slot));
@@ -208,7 +206,8 @@ void SearchHistory::refute(const Search& search, const Reply& reply, const std::
   constexpr size_t kVersionsTold = 8;
   std::string text = "C26: a search " + why + "\n ";
   for (const std::string& word : search.query.request("index")) text += " " + word;
-  text += fmt::format("\n  from {} to {} ns; total {}", search.asked_ns, search.answered_ns,
+  text += fmt::format("\n  from {} to {} ns; total {}", search.asked_at.time_since_epoch() / 1ns,
+                      search.answered_at.time_since_epoch() / 1ns,
                       reply.elements.empty() ? -1 : reply.elements[0].number);
   for (size_t i = 2; i < reply.elements.size(); i += 2) {
     std::string distance;
@@ -216,10 +215,11 @@ void SearchHistory::refute(const Search& search, const Reply& reply, const std::
     text += content_of_hit(reply.elements[i], &distance);
   }
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
-    const size_t first = first_version(slot, search.asked_ns);
+    const size_t first = first_version(slot, search.asked_at);
     for (size_t i = first; i < std::min(slots_[slot].size(), first + kVersionsTold); ++i) {
       text += fmt::format("\n  matches of {} in shard {}, version {}, from {} to {} ns", tag(slot),
-                          search.shards[slot], i, slots_[slot][i].sent_ns, end_ns(slot, i));
+                          search.shards[slot], i, slots_[slot][i].sent_at.time_since_epoch() / 1ns,
+                          end_time(slot, i).time_since_epoch() / 1ns);
       for (const auto& [key, value] : slots_[slot][i].values) {
         if (!search.query.matches(value->document)) continue;
         text += "\n    " + key + " " + value->content + (value->expiry ? " (expires)" : "");

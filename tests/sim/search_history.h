@@ -26,12 +26,12 @@ namespace holdfast {
 
 class SearchHistory {
  public:
-  static constexpr int64_t kNever = INT64_MAX;
+  static constexpr MonoTime kNever = MonoTime::max();
 
   struct Expiry {
     int64_t after_ms;
-    size_t version;             // that has set it
-    int64_t shown_ns = kNever;  // when a search first showed that the key had expired
+    size_t version;              // that has set it
+    MonoTime shown_at = kNever;  // when a search first showed that the key had expired
   };
   struct Value {
     SimDocument document;
@@ -41,20 +41,20 @@ class SearchHistory {
   using Values = std::map<std::string, std::shared_ptr<const Value>>;  // by key
   struct Version {
     Values values;
-    int64_t sent_ns = 0;
-    int64_t known_ns = kNever;
+    MonoTime sent_at = {};
+    MonoTime known_at = kNever;
   };
   using Versions = std::vector<Version>;
 
   struct Search {
     SimQuery query;
-    int64_t asked_ns = 0, answered_ns = 0;
+    MonoTime asked_at = {}, answered_at = {};
     bool clocks_agree = true;
     // For each slot. Those with the same number must have been searched at the same moment.
     std::vector<uint32_t> shards;
   };
 
-  SearchHistory(size_t slots, MarkCounts& marks) : slots_(slots, {{{}, 0, 0}}), marks_(marks) {}
+  SearchHistory(size_t slots, MarkCounts& marks) : slots_(slots, {{{}, {}, {}}}), marks_(marks) {}
 
   static std::string tag(size_t slot) { return "{docs" + std::to_string(slot) + "}"; }
   Versions& versions(size_t slot) { return slots_[slot]; }
@@ -79,8 +79,8 @@ class SearchHistory {
   };
   using Fits = std::vector<Fit>;
 
-  int64_t end_ns(size_t slot, size_t version) const;
-  size_t first_version(size_t slot, int64_t at_ns) const;
+  MonoTime end_time(size_t slot, size_t version) const;
+  size_t first_version(size_t slot, MonoTime at) const;
   const Value* find(const Search& search, const std::string& key, const std::string& content) const;
   Page read_page(const Search& search, const Reply& reply) const;
   std::optional<Fit> fit(const Search& search, const Page& page, size_t slot, size_t version) const;

@@ -82,21 +82,22 @@ void Searcher::add_line(std::function<void(Line&)> act, std::vector<std::string>
 
 void Searcher::think(Line& line) {
   if (finished()) return;
-  reactor_.run_after(1 + static_cast<int64_t>(random_.below(line.think_ms)), [this, &line] {
-    const int64_t patience_ms = finishing_ ? kLastPatienceMs : line.patience_ms;
-    const bool late = line.expected > 0 && now_ns() - line.asked_ns > patience_ms * kNsPerMs;
-    if (std::exchange(line.leaves, false) || late) line.asker->disconnect();
-    if (!line.asker->connected()) {
-      line.expected = 0;
-      line.asker->connect(line.doors[random_.below(line.doors.size())]);
-    }
-    if (line.asker->connected() && line.expected == 0) line.act(line);
-    think(line);
-  });
+  reactor_.run_after(
+      from_ms(1 + static_cast<int64_t>(random_.below(line.think_ms))), [this, &line] {
+        const int64_t patience_ms = finishing_ ? kLastPatienceMs : line.patience_ms;
+        const bool late = line.expected > 0 && now() - line.asked_at > from_ms(patience_ms);
+        if (std::exchange(line.leaves, false) || late) line.asker->disconnect();
+        if (!line.asker->connected()) {
+          line.expected = 0;
+          line.asker->connect(line.doors[random_.below(line.doors.size())]);
+        }
+        if (line.asker->connected() && line.expected == 0) line.act(line);
+        think(line);
+      });
 }
 
 void Searcher::ask(Line& line, const std::vector<Request>& requests, Answered answered) {
-  line.asked_ns = now_ns();
+  line.asked_at = now();
   line.expected = requests.size();
   line.replies.clear();
   line.answered = std::move(answered);
@@ -186,7 +187,7 @@ void Searcher::begin_version(size_t slot) {
       request.insert(request.end(), command.begin(), command.end());
     }
   }
-  versions.push_back({std::move(values), now_ns()});
+  versions.push_back({std::move(values), now()});
 }
 
 void Searcher::send_version(Line& line, size_t slot) {
@@ -197,14 +198,14 @@ void Searcher::send_version(Line& line, size_t slot) {
     const std::string name =
         "version " + std::to_string(number) + " of " + SearchHistory::tag(slot);
     if (got[0].number == number - 1) {
-      if (version.known_ns < line.asked_ns) {
+      if (version.known_at < line.asked_at) {
         throw Violation("C26: a search showed " + name + ", which was taken back");
       }
-      version.sent_ns = line.asked_ns;
+      version.sent_at = line.asked_at;
     } else if (got[0].number != number) {
       throw Violation("C26: the write of " + name + " finds " + std::to_string(got[0].number));
     }
-    version.known_ns = std::min(version.known_ns, now_ns());
+    version.known_at = std::min(version.known_at, now());
     writers_[slot].unanswered.clear();
   });
 }
@@ -287,14 +288,14 @@ void Searcher::search_new_index(Line& line) {
 SearchHistory::Search Searcher::begin_search(SimQuery query) {
   SearchHistory::Search search;
   search.query = std::move(query);
-  search.asked_ns = now_ns();
+  search.asked_at = now();
   return search;
 }
 
 // False if the search has failed.
 bool Searcher::judge(Line& line, SearchHistory::Search search, const Reply& reply) {
   if (failed(line, reply)) return false;
-  search.answered_ns = now_ns();
+  search.answered_at = now();
   search.clocks_agree = clocks_agree_;
   for (const SlotId slot : slots()) search.shards.push_back(surroundings_.shard_of(slot));
   history_.judge(search, search.query.as_search_reply(reply));

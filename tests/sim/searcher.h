@@ -53,7 +53,7 @@ class Searcher {
     std::function<void(Line&)> act;
     std::vector<std::string> doors;
     int64_t think_ms = 0, patience_ms = 0;
-    int64_t asked_ns = 0;
+    MonoTime asked_at = {};
     size_t expected = 0;  // replies; 0: it waits for none
     std::vector<Reply> replies;
     Answered answered;
@@ -64,7 +64,7 @@ class Searcher {
     std::vector<std::string> items;  // that its filter has acknowledged
   };
 
-  int64_t now_ns() { return reactor_.clock().mono_ns(); }
+  MonoTime now() { return reactor_.clock().mono(); }
   void add_line(std::function<void(Line&)> act, std::vector<std::string> doors, int64_t think_ms);
   void think(Line& line);
   void ask(Line& line, const std::vector<Request>& requests, Answered answered);

@@ -50,13 +50,13 @@ SimReplica::SimReplica(ProtocolWorld& world, Member self) : world_(world), self_
   seen_ = durable_;
 }
 
-int64_t SimReplica::local_ns() const {
-  return world_.now() + clock_offset_ns + world_.now() / 1'000'000 * drift_ppm;
+BootTime SimReplica::local_time() const {
+  return world_.now() + clock_offset + Duration(world_.now().time_since_epoch() / 1ms * drift_ppm);
 }
 
 void SimReplica::start() {
   ++life_;
-  paused_until_ns_ = 0;
+  paused_until_ = {};
   seen_ = durable_;
   applied_ = durable_.base.last.seq;
   if (hard_.promised_epoch < most_promised_) world_.violation("I9: a promise was forgotten");
@@ -65,10 +65,10 @@ void SimReplica::start() {
   options.self = self_;
   if (world_.coordinated()) {
     core_ = std::make_unique<CoordinatedCore>(options, std::move(state), *this, world_.random(),
-                                              local_ns());
+                                              local_time());
   } else {
     auto core = std::make_unique<ElectedCore>(options, std::move(state), durable_.base_members,
-                                              *this, world_.random(), local_ns());
+                                              *this, world_.random(), local_time());
     elected_ = core.get();
     core_ = std::move(core);
   }
@@ -77,7 +77,7 @@ void SimReplica::start() {
 }
 
 void SimReplica::tick_later() {
-  world_.after(10 * ProtocolWorld::kMs, [this, life = life_] {
+  world_.after(10ms, [this, life = life_] {
     if (life != life_ || !alive()) return;
     step(Tick{});
     tick_later();
@@ -92,7 +92,7 @@ void SimReplica::crash() {
     apply(write.action);
   }
   writes_.clear();
-  log_free_ns_ = hard_free_ns_ = 0;
+  log_free_at_ = hard_free_at_ = {};
   core_.reset();
   inbox_.clear();
   elected_ = nullptr;
@@ -116,9 +116,9 @@ void SimReplica::wipe(StoreId store) {
   if (!world_.coordinated()) durable_.base_members = world_.first_members();
 }
 
-void SimReplica::pause_for(int64_t ns) {
-  paused_until_ns_ = world_.now() + ns;
-  world_.after(ns, [this, life = life_] {
+void SimReplica::pause_for(Duration time) {
+  paused_until_ = world_.now() + time;
+  world_.after(time, [this, life = life_] {
     while (life == life_ && running() && !inbox_.empty()) {
       const Event event = std::move(inbox_.front());
       inbox_.pop_front();
@@ -127,9 +127,9 @@ void SimReplica::pause_for(int64_t ns) {
   });
 }
 
-void SimReplica::stall_for(int64_t ns) { log_free_ns_ = hard_free_ns_ = world_.now() + ns; }
+void SimReplica::stall_for(Duration time) { log_free_at_ = hard_free_at_ = world_.now() + time; }
 
-bool SimReplica::running() const { return alive() && world_.now() >= paused_until_ns_; }
+bool SimReplica::running() const { return alive() && world_.now() >= paused_until_; }
 
 void SimReplica::step(const Event& event) {
   if (!alive()) return;
@@ -142,7 +142,7 @@ void SimReplica::step(const Event& event) {
 
 void SimReplica::handle(const Event& event) {
   ReplicaCore::Actions actions;
-  core_->step(event, local_ns(), &actions);
+  core_->step(event, local_time(), &actions);
   const uint64_t life = life_;
   for (const Action& action : actions) {
     perform(action);
@@ -191,7 +191,7 @@ void SimReplica::perform(const Action& action) {
     world_.read_ready(*this, ready->token, ready->ok);
   } else if (const auto* log_read = std::get_if<ReadLog>(&action)) {
     world_.mark("entries read back");
-    world_.after(1 + world_.up_to(disk_ns), [this, read = *log_read, life = life_] {
+    world_.after(1ns + world_.up_to(disk_time), [this, read = *log_read, life = life_] {
       if (life == life_) this->read(read);
     });
   } else if (const auto* snapshot = std::get_if<SendSnapshot>(&action)) {
@@ -225,8 +225,8 @@ void SimReplica::forgets(Seq last_kept) {
 
 void SimReplica::write(const Action& action, uint64_t number) {
   const bool hard = std::holds_alternative<SaveHardState>(action);
-  int64_t& free = hard ? hard_free_ns_ : log_free_ns_;
-  free = std::max(free, world_.now() + 1 + world_.up_to(disk_ns));
+  BootTime& free = hard ? hard_free_at_ : log_free_at_;
+  free = std::max(free, world_.now() + 1ns + world_.up_to(disk_time));
   writes_.emplace(number, Write{action, free});
   world_.after(free - world_.now(), [this, number, life = life_] {
     if (life == life_) written(number);

@@ -40,9 +40,9 @@ class SimReplica final : public LogSource {
   // The end of the log is lost and cannot be proven, or the whole disk is.
   void damage_tail(Seq entries);
   void wipe(StoreId store);
-  void pause_for(int64_t ns);
+  void pause_for(Duration time);
   // No write completes for so long.
-  void stall_for(int64_t ns);
+  void stall_for(Duration time);
   bool alive() const { return core_ != nullptr; }
   bool running() const;
   std::string state() const;
@@ -50,7 +50,7 @@ class SimReplica final : public LogSource {
   ElectedCore* elected() { return elected_; }
   const Member& self() const { return self_; }
   uint64_t life() const { return life_; }
-  int64_t local_ns() const;
+  BootTime local_time() const;
 
   // Does nothing without a core; waits for the end of a pause.
   void step(const Event& event);
@@ -72,15 +72,15 @@ class SimReplica final : public LogSource {
   Seq first_entry() const { return durable_.base.last.seq + 1; }
 
   // Knobs, drawn by the world.
-  int64_t clock_offset_ns = 0;
+  Duration clock_offset = 0s;
   int64_t drift_ppm = 0;
-  int64_t disk_ns = 1'000'000;  // a write takes up to so long
+  Duration disk_time = 1ms;  // a write takes up to so long
   ReplicaOptions options;
 
  private:
   struct Write {
     Action action;
-    int64_t done_ns;
+    BootTime done_at;
   };
 
   std::string peers() const;
@@ -100,7 +100,7 @@ class SimReplica final : public LogSource {
   std::unique_ptr<ReplicaCore> core_;
   ElectedCore* elected_ = nullptr;
   uint64_t life_ = 0;
-  int64_t paused_until_ns_ = 0;
+  BootTime paused_until_;
   std::deque<Event> inbox_;  // of a pause
 
   HardState hard_;
@@ -108,7 +108,7 @@ class SimReplica final : public LogSource {
   SimLog seen_;
   bool trusted_ = true;
   std::map<uint64_t, Write> writes_;  // by number: not durable yet
-  int64_t log_free_ns_ = 0, hard_free_ns_ = 0;
+  BootTime log_free_at_ = {}, hard_free_at_ = {};
   Seq applied_ = 0;
   Epoch most_promised_ = 0;  // in a message that depends on it
   Epoch acknowledged_epoch_ = 0;

@@ -28,7 +28,7 @@ class SlipWorld {
  public:
   SlipWorld(const Slip& slip, uint64_t seed, SeedResult& result)
       : slip_(slip), result_(result), random_(seed) {
-    reactor_.set_turn_window(200'000);
+    reactor_.set_turn_window(200us);
   }
 
   void run();
@@ -134,7 +134,8 @@ class SlipWorld {
 
 void SlipWorld::note(const std::string& what) {
   reactor_.trace(what);
-  result_.timeline.push_back(fmt::format("{} ms  {}", reactor_.clock().mono_ns() / kNsPerMs, what));
+  result_.timeline.push_back(
+      fmt::format("{} ms  {}", reactor_.clock().mono().time_since_epoch() / 1ms, what));
 }
 
 void SlipWorld::require(const Status& status) {
@@ -724,7 +725,7 @@ SeedResult play_slip(const Slip& slip, uint64_t seed) {
   }
   playing_world = nullptr;
   result.hash = world->reactor().trace_hash();
-  result.virtual_ms = world->reactor().clock().mono_ns() / kNsPerMs;
+  result.virtual_ms = world->reactor().clock().mono().time_since_epoch() / 1ms;
   result.faults = 1;
   if (!result.failure.empty()) (void)world.release();  // A broken world cannot be destroyed.
   return result;

@@ -58,7 +58,7 @@ struct SourceReader final : ConnHandler {
       refused = got.kind == IoResult::kClosed;
       if (refused || (got.kind == IoResult::kWouldBlock && posted.empty())) break;
       if (got.kind == IoResult::kWouldBlock) {
-        for (const Task& task : std::exchange(posted, {})) task();
+        for (Task& task : std::exchange(posted, {})) task();
       }
     }
   }

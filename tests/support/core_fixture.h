@@ -66,8 +66,6 @@ class MemoryLog final : public LogSource {
 
 class CoreFixture {
  public:
-  static constexpr int64_t kMs = ReplicaOptions::kMs;
-
   // Beside it there are the nodes 2 to `count`.
   explicit CoreFixture(int count) {
     for (int i = 1; i <= count; ++i) members.push_back(member(i));
@@ -144,15 +142,15 @@ class CoreFixture {
     const Member sender = from == 0 ? kCoordinatorMember : member(from);
     step(Received{{options.shard, epoch, sender, options.self, std::move(body)}});
   }
-  void tick(int64_t ns) {
-    for (const int64_t until = now + ns; now < until;) {
-      now = std::min(until, now + 50 * kMs);
+  void tick(Duration time) {
+    for (const BootTime until = now + time; now < until;) {
+      now = std::min(until, now + 50ms);
       step(Tick{});
     }
   }
   // It did not run for so long.
-  void sleep(int64_t ns) {
-    now += ns;
+  void sleep(Duration time) {
+    now += time;
     step(Tick{});
   }
   void propose(int count = 1) {
@@ -178,7 +176,7 @@ class CoreFixture {
   }
   // Wins the election of the next epoch.
   void win_election() {
-    tick(1000 * kMs);
+    tick(1s);
     for (const Member& voter : members) {
       if (voter != options.self) receive(int(voter.node), core->epoch() + 1, Vote{true, true});
     }
@@ -213,7 +211,7 @@ class CoreFixture {
   std::vector<Member> members;
   MemoryLog log;
   SeededRandom random{7};
-  int64_t now = 1'000'000 * kMs;
+  BootTime now{1000s};
   std::unique_ptr<ReplicaCore> core;
   ElectedCore* elected = nullptr;
   bool hold_log = false, hold_log_reads = false, hold_hard_states = false;

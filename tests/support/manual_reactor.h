@@ -17,8 +17,8 @@ namespace holdfast {
 class ManualReactor final : public Reactor {
  public:
   Clock& clock() override { return clock_; }
-  TimerId run_after(int64_t, Task) override { return 0; }  // never due
-  TimerId run_after_us(int64_t, Task task) override {
+  TimerId run_after(Duration delay, Task task) override {
+    if (delay >= 1ms) return 0;
     const TimerId id = ++last_timer_;
     timers_[id] = std::move(task);
     post([this, id] {

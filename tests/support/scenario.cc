@@ -14,8 +14,6 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMs = ReplicaOptions::kMs;
-
 std::string name(const Member& member) {
   return member == kCoordinatorMember ? "coordinator" : std::to_string(member.node);
 }
@@ -175,7 +173,7 @@ void Scenario::settle() {
 void Scenario::tick(int64_t ms) {
   constexpr int64_t kStepMs = 10;
   for (; ms > 0; ms -= kStepMs) {
-    now_ += kStepMs * kMs;
+    now_ += from_ms(kStepMs);
     for (const auto& node : nodes_) step(*node, Tick{});
     if (coordinator_) {
       ViewChange::Actions actions;

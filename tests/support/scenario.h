@@ -52,7 +52,7 @@ class Scenario {
   Node* node_of(const Member& member);
   void say(const std::string& line) { said_ += line + "\n"; }
 
-  int64_t now_ = 1'000'000'000'000;
+  BootTime now_{1000s};
   SeededRandom random_{1};
   std::vector<std::unique_ptr<Node>> nodes_;
   std::optional<ViewChange> coordinator_;

@@ -24,13 +24,12 @@ class SimThread final : public ReactorThread, private Reactor {
   static constexpr uint64_t kMostLateNs = 400'000;
 
   Clock& clock() override { return own_.clock(); }
-  TimerId run_after(int64_t ms, Task task) override { return own_.run_after(ms, std::move(task)); }
-  TimerId run_after_us(int64_t us, Task task) override {
-    return own_.run_after_us(us, std::move(task));
+  TimerId run_after(Duration delay, Task task) override {
+    return own_.run_after(delay, std::move(task));
   }
   void cancel(TimerId timer) override { own_.cancel(timer); }
   void post(Task task) override {
-    if (random_.one_in(3)) own_.pause_for(static_cast<int64_t>(random_.below(kMostLateNs)));
+    if (random_.one_in(3)) own_.pause_for(Duration(random_.below(kMostLateNs)));
     own_.post(std::move(task));
   }
   void add_turn_end(Task hook) override { own_.add_turn_end(std::move(hook)); }

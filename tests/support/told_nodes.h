@@ -16,8 +16,6 @@
 
 namespace holdfast::told_nodes {
 
-inline constexpr int64_t kMs = 1'000'000;
-
 class World {
  public:
   explicit World(ClusterCore::Options options = {}) : core(options) {}
@@ -44,9 +42,9 @@ class World {
   }
   // Time passes, nodes report, proposals are committed.
   void run(int64_t ms) {
-    for (const int64_t until = now + ms * kMs; now < until; now += 10 * kMs) {
+    for (const BootTime until = now + from_ms(ms); now < until; now += 10ms) {
       for (auto& [id, node] : nodes) {
-        if (!node.up || (now / kMs) % 50 != 0) continue;
+        if (!node.up || (now.time_since_epoch() / 1ms) % 50 != 0) continue;
         learn(node);
         report(node);
       }
@@ -151,7 +149,7 @@ class World {
   NodeId primary(ShardId shard) { return record(shard).active.primary.node; }
 
   ClusterCore core;
-  int64_t now = 1000 * kMs;
+  BootTime now{1s};
   bool commits = true;
   std::map<NodeId, Node> nodes;
   std::optional<ClusterCore::Propose> proposal;

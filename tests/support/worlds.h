@@ -18,11 +18,11 @@ struct RealWorld {
 
   // False when `condition` did not come true in time.
   bool run_until(const std::function<bool()>& condition, int64_t limit_ms = 10'000) {
-    const int64_t limit_ns = reactor.clock().mono_ns() + limit_ms * 1'000'000;
+    const MonoTime limit = reactor.clock().mono() + from_ms(limit_ms);
     while (!condition()) {
-      if (reactor.clock().mono_ns() >= limit_ns) return false;
+      if (reactor.clock().mono() >= limit) return false;
       // Looked at between turns, and at least each millisecond.
-      const TimerId tick = reactor.run_after(1, [] {});
+      const TimerId tick = reactor.run_after(1ms, [] {});
       reactor.run_turn();
       reactor.cancel(tick);
     }

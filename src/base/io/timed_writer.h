@@ -16,13 +16,13 @@ namespace holdfast {
 
 class TimedWriter final : public BlockWriter {
  public:
-  // `*written_ns` is set to Clock::boot_ns(). It and the clock outlive the writer.
+  // `*written_at` is set to Clock::boot(). It and the clock outlive the writer.
   // REQUIRES: `piece_blocks` is not 0.
-  TimedWriter(std::unique_ptr<BlockWriter> writer, Clock& clock, int64_t* written_ns,
+  TimedWriter(std::unique_ptr<BlockWriter> writer, Clock& clock, BootTime* written_at,
               size_t piece_blocks = SIZE_MAX / kBlock)
       : writer_(std::move(writer)),
         clock_(clock),
-        written_ns_(written_ns),
+        written_at_(written_at),
         piece_bytes_(piece_blocks * kBlock) {}
 
   void write(uint64_t offset, AlignedBuffer data, Done done) override {
@@ -31,7 +31,7 @@ class TimedWriter final : public BlockWriter {
                         std::move(done));
     }
     writer_->write(offset, std::move(data), [this, done = std::move(done)](Status status) {
-      *written_ns_ = clock_.boot_ns();
+      *written_at_ = clock_.boot();
       done(std::move(status));
     });
   }
@@ -55,7 +55,7 @@ class TimedWriter final : public BlockWriter {
 
   const std::unique_ptr<BlockWriter> writer_;
   Clock& clock_;
-  int64_t* const written_ns_;
+  BootTime* const written_at_;
   const size_t piece_bytes_;
 };
 

@@ -6,16 +6,16 @@
 namespace holdfast {
 
 HandshakeTurns::HandshakeTurns(Reactor& reactor) : reactor_(reactor) {
-  reactor_.add_turn_end(lifetime_.guard([this] { used_ns_ = since_ns_ = 0; }));
+  reactor_.add_turn_end(lifetime_.guard([this] { since_ = {}; }));
 }
 
 bool HandshakeTurns::free() {
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (since_ns_ == 0 || now_ns - since_ns_ > kLongTurnNs) {
-    since_ns_ = now_ns;
-    used_ns_ = 0;
+  const MonoTime now = reactor_.clock().mono();
+  if (since_ == MonoTime() || now - since_ > kLongTurn) {
+    since_ = now;
+    time_used_ = 0s;
   }
-  return used_ns_ < kMostNs;
+  return time_used_ < kMostTime;
 }
 
 void HandshakeTurns::wait(Task task, bool is_node) {
@@ -33,7 +33,7 @@ void HandshakeTurns::run() {
   while (free()) {
     std::vector<Task>& from = nodes_.empty() ? clients_ : nodes_;
     if (from.empty()) return;
-    const Task task = std::move(from.back());
+    Task task = std::move(from.back());
     from.pop_back();
     task();
   }

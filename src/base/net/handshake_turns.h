@@ -22,20 +22,20 @@ class HandshakeTurns {
   // Whether there is time left in this turn. A script may make a turn of seconds, within which
   // clients are served: then there is some again after a while.
   bool free();
-  void used(int64_t ns) { used_ns_ += ns; }
+  void used(Duration time) { time_used_ += time; }
   // Runs `task` in a later turn in which there is time.
   void wait(Task task, bool is_node);
 
  private:
-  static constexpr int64_t kMostNs = 2'000'000;
-  static constexpr int64_t kLongTurnNs = 10'000'000;
+  static constexpr Duration kMostTime = 2ms;
+  static constexpr Duration kLongTurn = 10ms;
 
   void run_later();
   void run();
 
   Reactor& reactor_;
-  int64_t since_ns_ = 0;  // of the first handshake in this turn; 0: none
-  int64_t used_ns_ = 0;
+  MonoTime since_;  // of the first handshake in this turn; 0: none
+  Duration time_used_ = 0s;
   std::vector<Task> nodes_, clients_;  // who waits
   bool posted_ = false;
   Lifetime lifetime_;

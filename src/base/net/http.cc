@@ -15,8 +15,8 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLookMs = 1000;    // how exactly times are kept
-constexpr int64_t kLingerMs = 2000;  // for who was refused
+constexpr Duration kLookInterval = 1s;  // how exactly times are kept
+constexpr int64_t kLingerMs = 2000;     // for who was refused
 
 std::string_view reason_of(int status) {
   constexpr std::pair<int, std::string_view> kReasons[] = {
@@ -63,7 +63,7 @@ class HttpServer::Connection final : public ConnHandler {
   }
 
   // A browser repeats a request whose connection is closed, so one that is being run is kept.
-  int64_t heard_ns() const { return acting_ ? INT64_MAX : heard_ns_; }
+  MonoTime heard_at() const { return acting_ ? MonoTime::max() : heard_at_; }
 
   // Each of these may destroy this connection, as the last thing that it does.
   void on_readable() override {
@@ -85,15 +85,15 @@ class HttpServer::Connection final : public ConnHandler {
 
   void on_writable() override { output_.empty() ? answer_next() : send(); }
 
-  void look_at_time(int64_t now_ns) {
-    if (now_ns < deadline_ns_) return;
+  void look_at_time(MonoTime now) {
+    if (now < deadline_) return;
     const bool waits_for_request = !input_.empty() && output_.empty() && !refused_;
     waits_for_request ? refuse(408, "the request did not come in time") : end();
   }
 
  private:
-  void heard() { heard_ns_ = server_.reactor_.clock().mono_ns(); }
-  void wait(int64_t ms) { deadline_ns_ = server_.reactor_.clock().mono_ns() + ms * kNsPerMs; }
+  void heard() { heard_at_ = server_.reactor_.clock().mono(); }
+  void wait(int64_t ms) { deadline_ = server_.reactor_.clock().mono() + from_ms(ms); }
   void end() { server_.forget(*this); }
 
   void answer_next() {
@@ -173,8 +173,8 @@ class HttpServer::Connection final : public ConnHandler {
   bool acting_ = false;   // an action has not replied yet
   bool closes_ = false;   // behind this answer
   bool refused_ = false;  // all that still comes is dropped
-  int64_t heard_ns_ = 0;
-  int64_t deadline_ns_ = 0;
+  MonoTime heard_at_;
+  MonoTime deadline_;
   Lifetime lifetime_;
 };
 
@@ -194,11 +194,11 @@ Status HttpServer::listen(const std::vector<std::string>& hosts, uint16_t port) 
 void HttpServer::accept(std::unique_ptr<Conn> conn) {
   if (connections_.size() == kMostConnections) {
     const auto silent = std::ranges::min_element(
-        connections_, {}, [](const auto& connection) { return connection->heard_ns(); });
+        connections_, {}, [](const auto& connection) { return connection->heard_at(); });
     connections_.erase(silent);
   }
   connections_.push_back(std::make_unique<Connection>(*this, std::move(conn)));
-  if (timer_ == 0) timer_ = reactor_.run_after(kLookMs, [this] { look_at_times(); });
+  if (timer_ == 0) timer_ = reactor_.run_after(kLookInterval, [this] { look_at_times(); });
 }
 
 void HttpServer::forget(const Connection& connection) {
@@ -206,10 +206,11 @@ void HttpServer::forget(const Connection& connection) {
 }
 
 void HttpServer::look_at_times() {
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   // From behind: each may remove itself.
-  for (size_t i = connections_.size(); i-- > 0;) connections_[i]->look_at_time(now_ns);
-  timer_ = connections_.empty() ? 0 : reactor_.run_after(kLookMs, [this] { look_at_times(); });
+  for (size_t i = connections_.size(); i-- > 0;) connections_[i]->look_at_time(now);
+  timer_ =
+      connections_.empty() ? 0 : reactor_.run_after(kLookInterval, [this] { look_at_times(); });
 }
 
 void HttpServer::act(const HttpRequest& request, const Conn& conn, Reply reply) {
@@ -228,15 +229,15 @@ HttpAnswer HttpServer::answer(const HttpRequest& request, const Conn& conn) {
   if (found.access == HttpAccess::kGuarded) {
     if (const auto no = guard_(request, conn)) return refusal(no->status, no->why);
   }
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  const bool fresh = found.last_ns != 0 && now_ns - found.last_ns < kKeptMs * kNsPerMs;
+  const MonoTime now = reactor_.clock().mono();
+  const bool fresh = found.last_at != MonoTime() && now - found.last_at < from_ms(kKeptMs);
   if (!fresh || found.last_query != request.query || found.last_host != request.host ||
       found.last_encrypted != request.encrypted) {
     found.last = found.answer(request);
     found.last_query = request.query;
     found.last_host = request.host;
     found.last_encrypted = request.encrypted;
-    found.last_ns = now_ns;
+    found.last_at = now;
   }
   return found.last;
 }

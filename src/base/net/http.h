@@ -91,7 +91,7 @@ class HttpServer {
     std::string last_query = {};
     std::string last_host = {};  // An answer may tell less under a foreign name.
     bool last_encrypted = false;
-    int64_t last_ns = 0;  // 0: there was none yet
+    MonoTime last_at = {};  // 0: there was none yet
   };
 
   void accept(std::unique_ptr<Conn> conn);

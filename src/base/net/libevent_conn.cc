@@ -150,7 +150,7 @@ Status LibeventConn::try_next() {
     status = try_candidate(to);
     if (!status.ok()) continue;
     if (!candidates_.empty()) {
-      next_ = reactor_->run_after(kNextAddressMs, [this] {
+      next_ = reactor_->run_after(kNextAddressTime, [this] {
         next_ = 0;
         (void)try_next();  // those before it may still succeed
       });
@@ -222,7 +222,8 @@ void LibeventConn::watch_delivery() {
     return;
   }
   const int64_t left_ms = int64_t{2000} * keepalive_s_ - peer_silence(fd_).ms;
-  watch_ = reactor_->run_after(std::max<int64_t>(left_ms, 1000), [this] { watch_delivery(); });
+  watch_ =
+      reactor_->run_after(from_ms(std::max<int64_t>(left_ms, 1000)), [this] { watch_delivery(); });
 }
 
 void LibeventConn::set_options() {

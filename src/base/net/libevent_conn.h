@@ -12,6 +12,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "base/net/names.h"
 #include "base/net/net.h"
@@ -53,7 +54,7 @@ class LibeventConn final : public Conn {
   enum class State : uint8_t { kConnecting, kOpen, kFailed };
 
   class Attempt;
-  static constexpr int64_t kNextAddressMs = 250;
+  static constexpr Duration kNextAddressTime = 250ms;
 
   void make_events();
   void close_socket();

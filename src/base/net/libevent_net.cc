@@ -97,7 +97,7 @@ class LibeventListener final : public Listener {
                    {"retry_ms", kAcceptPauseMs}});
     }
     HF_ASSERT(event_del(event_) == 0);
-    pause_ = reactor_.run_after(kAcceptPauseMs, [this] { resume(); });
+    pause_ = reactor_.run_after(from_ms(kAcceptPauseMs), [this] { resume(); });
     return false;
   }
 

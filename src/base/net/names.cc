@@ -60,7 +60,7 @@ void Names::found(const Address& address, const Found& found) {
     if (done(news)) name.waiting.push_back(std::move(done));
   }
   if (name.waiting.empty() || name.looked_up) return;
-  name.again = reactor_.run_after(kAgainMs, [this, &name, address] {
+  name.again = reactor_.run_after(from_ms(kAgainMs), [this, &name, address] {
     name.again = 0;
     look_up(address);
   });

@@ -59,16 +59,16 @@ NetworkThreads::~NetworkThreads() {
 }
 
 void NetworkThreads::start_threads() {
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  while (threads_.size() < wanted() && now_ns >= no_start_before_ns_) {
+  const MonoTime now = reactor_.clock().mono();
+  while (threads_.size() < wanted() && now >= no_start_before_) {
     auto started = start_();
     if (started.ok()) {
       threads_.push_back(
           std::make_unique<NetworkThread>(reactor_, std::move(started.value()), handlers_));
       continue;
     }
-    no_start_before_ns_ = now_ns + kStartAgainNs;
-    if (!failures_.may_say(started.status().message(), now_ns)) continue;
+    no_start_before_ = now + kStartAgain;
+    if (!failures_.may_say(started.status().message(), now)) continue;
     log_warning(
         "cannot start a network thread; raise the process's limits or lower threads.network",
         {{"running", uint64_t{threads_.size()}}, {"reason", started.status().message()}});
@@ -76,14 +76,14 @@ void NetworkThreads::start_threads() {
 }
 
 void NetworkThreads::sample_load() {
-  timer_ = reactor_.run_after(kSampleMs, [this] { sample_load(); });
-  Sample now{reactor_.clock().mono_ns(), reactor_.busy_ns()};
-  for (const auto& thread : threads_) now.network_ns += thread->reactor().busy_ns();
+  timer_ = reactor_.run_after(kSampleInterval, [this] { sample_load(); });
+  Sample now{reactor_.clock().mono(), reactor_.busy_time()};
+  for (const auto& thread : threads_) now.network_time += thread->reactor().busy_time();
   const Sample before = std::exchange(sample_, now);
-  const auto passed_ns = static_cast<double>(now.at_ns - before.at_ns);
-  if (setting_ || before.at_ns == 0) return;
-  automatic_.observe(static_cast<double>(now.data_ns - before.data_ns) / passed_ns,
-                     static_cast<double>(now.network_ns - before.network_ns) / passed_ns);
+  const double passed = to_seconds(now.at - before.at);
+  if (setting_ || before.at == MonoTime()) return;
+  automatic_.observe(to_seconds(now.data_time - before.data_time) / passed,
+                     to_seconds(now.network_time - before.network_time) / passed);
 }
 
 void NetworkThreads::exchange() {

@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/net/mailbox.h"
 #include "base/reactor/reactor_thread.h"
 #include "base/seldom.h"
@@ -81,11 +82,12 @@ class NetworkThreads {
   void exchange();
 
  private:
-  static constexpr int64_t kSampleMs = 100;
-  static constexpr int64_t kStartAgainNs = 1'000'000'000;
+  static constexpr Duration kSampleInterval = 100ms;
+  static constexpr Duration kStartAgain = 1s;
 
   struct Sample {
-    int64_t at_ns = 0, data_ns = 0, network_ns = 0;
+    MonoTime at = {};
+    Duration data_time = 0s, network_time = 0s;
   };
 
   size_t wanted() const { return setting_ ? static_cast<size_t>(*setting_) : automatic_.get(); }
@@ -101,7 +103,7 @@ class NetworkThreads {
   uint32_t next_number_ = 0;
   Sample sample_;
   TimerId timer_ = 0;
-  int64_t no_start_before_ns_ = 0;
+  MonoTime no_start_before_;
   Seldom failures_;
 };
 

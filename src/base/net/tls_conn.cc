@@ -134,7 +134,7 @@ void TlsConn::begin() {
   if (terms_.is_node) SSL_set_purpose(ssl_.get(), X509_PURPOSE_ANY);
   if (!terms_.dialled) {
     SSL_set_accept_state(ssl_.get());
-    timer_ = reactor_->run_after(kHandshakeMs, [this] {
+    timer_ = reactor_->run_after(kHandshakeTime, [this] {
       timer_ = 0;
       fail("no handshake in time");
     });
@@ -150,13 +150,13 @@ void TlsConn::begin() {
 void TlsConn::shake() {
   if (!terms_.dialled && !shared_.turns.free()) return wait_for_turn();
   more_ = false;
-  const int64_t begun_ns = reactor_->clock().mono_ns();
+  const MonoTime begun_at = reactor_->clock().mono();
   ERR_clear_error();
   const int done = SSL_do_handshake(ssl_.get());
   const int error = SSL_get_error(ssl_.get(), done);
   keep_input();
   send();
-  if (!terms_.dialled) shared_.turns.used(reactor_->clock().mono_ns() - begun_ns);
+  if (!terms_.dialled) shared_.turns.used(reactor_->clock().mono() - begun_at);
   if (done == 1) {
     state_ = State::kOpen;
     reactor_->cancel(std::exchange(timer_, 0));
@@ -200,7 +200,7 @@ void TlsConn::do_without() {
 
 bool TlsConn::may_say(const std::string& what) {
   const std::lock_guard lock(shared_.saying);
-  return shared_.seldom.may_say(peer().host + " " + what, reactor_->clock().mono_ns());
+  return shared_.seldom.may_say(peer().host + " " + what, reactor_->clock().mono());
 }
 
 void TlsConn::fail(const std::string& why) {

@@ -90,7 +90,7 @@ class TlsConn final : public Conn, public ConnHandler {
     kFailed,
   };
   static constexpr size_t kMostTaken = 256 << 10;  // by one writev()
-  static constexpr int64_t kHandshakeMs = 10'000;  // from its first byte on
+  static constexpr Duration kHandshakeTime = 10s;  // from its first byte on
 
   static BIO_METHOD* socket_method();
   static int read_socket(BIO* bio, char* out, int size);

@@ -62,7 +62,7 @@ Status TlsNet::configure(const TlsOptions& options) {
 void TlsNet::look_later(int64_t ms) {
   shared_.reactor.cancel(std::exchange(timer_, 0));
   if (context_ == nullptr || options_.reload_s == 0) return;
-  timer_ = shared_.reactor.run_after(ms, [this] {
+  timer_ = shared_.reactor.run_after(from_ms(ms), [this] {
     timer_ = 0;
     look_at_files();
   });

@@ -26,17 +26,17 @@ void begin_long_task() {
                          std::memory_order_relaxed);
 }
 
-bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work,
+bool BusyWatch::look(MonoTime now, uint64_t turns, Duration processor_time, uint64_t file_work,
                      uint64_t long_tasks) {
-  const int64_t passed_ns = now_ns - std::exchange(seen_ns_, now_ns);
-  const int64_t given_ns = processor_ns - std::exchange(processor_ns_, processor_ns);
+  const Duration passed = now - std::exchange(seen_at_, now);
+  const Duration given = processor_time - std::exchange(processor_used_, processor_time);
   const bool same_turn = std::exchange(turns_, turns) == turns;
-  if (std::exchange(file_work_, file_work) != file_work) file_work_since_ns_ = now_ns;
-  const bool may_wait = file_work != 0 && now_ns - file_work_since_ns_ < kFileWorkNs;
-  if (std::exchange(long_tasks_, long_tasks) != long_tasks || !same_turn) since_ns_ = 0;
-  if (!same_turn || (!may_wait && given_ns == 0)) return false;
-  if (since_ns_ == 0) since_ns_ = now_ns - passed_ns;
-  return now_ns - since_ns_ <= limit_ns_;
+  if (std::exchange(file_work_, file_work) != file_work) file_work_since_ = now;
+  const bool may_wait = file_work != 0 && now - file_work_since_ < kFileWorkTime;
+  if (std::exchange(long_tasks_, long_tasks) != long_tasks || !same_turn) since_ = {};
+  if (!same_turn || (!may_wait && given == 0s)) return false;
+  if (since_ == MonoTime()) since_ = now - passed;
+  return now - since_ <= limit_;
 }
 
 Beacon::Beacon(Reactor& reactor, int64_t limit_ms, std::function<void()> say)
@@ -44,8 +44,8 @@ Beacon::Beacon(Reactor& reactor, int64_t limit_ms, std::function<void()> say)
       turns_(std::make_shared<std::atomic<uint64_t>>(0)),
       long_tasks_(long_tasks_begun),
       file_work_(present_file_work),
-      watch_(limit_ms * kNsPerMs) {
-  HF_ASSERT(pthread_getcpuclockid(pthread_self(), &processor_time_) == 0);
+      watch_(from_ms(limit_ms)) {
+  HF_ASSERT(pthread_getcpuclockid(pthread_self(), &processor_clock_) == 0);
   reactor.add_turn_end([turns = turns_] { turns->fetch_add(1, std::memory_order_relaxed); });
   thread_ = std::thread([this] { run(); });
 }
@@ -66,8 +66,8 @@ void Beacon::run() {
   while (
       !wake_.wait_for(lock, std::chrono::milliseconds(kPeriodMs), [this] { return stopping_; })) {
     const uint64_t turns = turns_->load(std::memory_order_relaxed);
-    const int64_t processor_ns = read_clock_ns(processor_time_);
-    if (watch_.look(clock.mono_ns(), turns, processor_ns, file_work_, long_tasks_)) say_();
+    const Duration processor_time = read_clock(processor_clock_);
+    if (watch_.look(clock.mono(), turns, processor_time, file_work_, long_tasks_)) say_();
   }
 }
 

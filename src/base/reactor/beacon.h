@@ -39,32 +39,32 @@ void begin_long_task();
 // What a thread does, as it looks from outside at regular instants.
 class BusyWatch {
  public:
-  // `limit_ns`: how long one task is believed to go on.
-  explicit BusyWatch(int64_t limit_ns) : limit_ns_(limit_ns) {}
+  // `limit`: how long one task is believed to go on.
+  explicit BusyWatch(Duration limit) : limit_(limit) {}
 
   // Whether it is at one task since the last look, and for no longer than the limit. `turns`: how
-  // many it has ended. `processor_ns`: the time that it was given. `file_work`: the number of the
+  // many it has ended. `processor_time`: the time that it was given. `file_work`: the number of the
   // FileWork that it is in, or 0. `long_tasks`: how often it has called begin_long_task().
-  bool look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work = 0,
+  bool look(MonoTime now, uint64_t turns, Duration processor_time, uint64_t file_work = 0,
             uint64_t long_tasks = 0);
 
  private:
   // A FileWork that takes longer may have met a stalled device, and I18 allows 2 s in all.
-  static constexpr int64_t kFileWorkNs = 1500 * kNsPerMs;
+  static constexpr Duration kFileWorkTime = 1500ms;
 
-  const int64_t limit_ns_;
-  int64_t seen_ns_ = 0;
+  const Duration limit_;
+  MonoTime seen_at_;
   uint64_t turns_ = 0, long_tasks_ = 0;
-  int64_t processor_ns_ = 0;
-  int64_t since_ns_ = 0;  // of the task; 0: there is none
+  Duration processor_used_ = 0s;
+  MonoTime since_;  // of the task; 0: there is none
   uint64_t file_work_ = 0;
-  int64_t file_work_since_ns_ = 0;
+  MonoTime file_work_since_;
 };
 
 class Beacon {
  public:
   // The first word comes up to two periods into a task, and the last report may be 50 ms older than
-  // that task. Together they must stay below ClusterCore::Options::unreached_ns.
+  // that task. Together they must stay below ClusterCore::Options::unreached_after.
   static constexpr int64_t kPeriodMs = 25;
 
   // `say` is called by the beacon's thread, once each period while this thread, which must be the
@@ -81,7 +81,7 @@ class Beacon {
   const std::shared_ptr<std::atomic<uint64_t>> turns_;
   const std::atomic<uint64_t>& long_tasks_;  // of the reactor's thread
   const std::atomic<uint64_t>& file_work_;   // of the reactor's thread
-  clockid_t processor_time_{};               // of the reactor's thread
+  clockid_t processor_clock_{};              // of the reactor's thread
   BusyWatch watch_;
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -18,9 +18,9 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLongTurnNs = 1'000'000;  // of another thread
-constexpr int64_t kNoPollNs = 100'000'000;
-constexpr int64_t kUsableNs = 10'000'000'000;  // a quota may change while the process runs
+constexpr Duration kLongTurn = 1ms;  // of another thread
+constexpr Duration kNoPollTime = 100ms;
+constexpr Duration kUsableInterval = 10s;  // a quota may change while the process runs
 
 event_base* make_base() {
   event_config* config = event_config_new();
@@ -73,12 +73,8 @@ event* LibeventReactor::watch(int fd, void (*callback)(int, short, void*)) {
   return made;
 }
 
-TimerId LibeventReactor::run_after(int64_t delay_ms, Task task) {
-  return timers_.add(timer_due_ns(clock_.mono_ns(), delay_ms), std::move(task));
-}
-
-TimerId LibeventReactor::run_after_us(int64_t delay_us, Task task) {
-  return timers_.add(clock_.mono_ns() + delay_us * 1000, std::move(task));
+TimerId LibeventReactor::run_after(Duration delay, Task task) {
+  return timers_.add(clock_.mono() + std::max(delay, Duration()), std::move(task));
 }
 
 void LibeventReactor::post(Task task) {
@@ -139,13 +135,13 @@ void LibeventReactor::run_turn() {
   finish_turn();  // what was asked for between turns
   std::vector<Task> tasks = std::exchange(own_tasks_, {});
   arm_timer();
-  const int64_t now_ns = clock_.mono_ns();
-  if (const int64_t since_ns = std::exchange(works_since_ns_, now_ns); since_ns != 0) {
-    busy_ns_.store(busy_ns() + now_ns - since_ns, std::memory_order_relaxed);
+  const MonoTime now = clock_.mono();
+  if (const MonoTime since = std::exchange(works_since_, now); since != MonoTime()) {
+    busy_time_.store(busy_time() + now - since, std::memory_order_relaxed);
   }
   handles_events_ = true;
   if (tasks.empty() && !has_remote_) {
-    wait_for_events(now_ns);
+    wait_for_events(now);
   } else {
     HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     worked_ = true;
@@ -165,69 +161,69 @@ void LibeventReactor::finish_turn() {
   }
 }
 
-void LibeventReactor::set_poll(int64_t microseconds) { poll_ns_ = microseconds * 1000; }
+void LibeventReactor::set_poll(int64_t microseconds) { poll_time_ = microseconds * 1us; }
 
-void LibeventReactor::wait_for_events(int64_t now_ns) {
-  const bool looks = std::exchange(worked_, false) && poll_ns_ > 0;
-  waits_since_ns_ = now_ns;
-  if (looks && short_next_[short_waits_] && look_for_events(now_ns)) return;
+void LibeventReactor::wait_for_events(MonoTime now) {
+  const bool looks = std::exchange(worked_, false) && poll_time_ > 0s;
+  waits_since_ = now;
+  if (looks && short_next_[short_waits_] && look_for_events(now)) return;
   sleeps_ = true;
   HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | (has_remote_ ? EVLOOP_NONBLOCK : 0)) >= 0);
-  if (waits_since_ns_ != 0) note_wait();
+  if (waits_since_ != MonoTime()) note_wait();
 }
 
 void LibeventReactor::note_wait() {
   sleeps_.store(false, std::memory_order_relaxed);
-  works_since_ns_ = clock_.mono_ns();
-  const bool is_short = works_since_ns_ - std::exchange(waits_since_ns_, 0) < poll_ns_;
+  works_since_ = clock_.mono();
+  const bool is_short = works_since_ - std::exchange(waits_since_, {}) < poll_time_;
   short_next_[short_waits_] = is_short;
   short_waits_ = static_cast<uint8_t>((2 * short_waits_ + (is_short ? 1 : 0)) % 8);
 }
 
-// For poll_ns_; true when there were any. Another thread that wants the processor gets it: nothing
-// is lost by that, unless it keeps it for long. Then it is better to sleep, as who is woken goes
-// before such a thread; the same if a hypervisor took the processor. With less than two processors
-// all time is needed for work: under a quota what is spent here is missing there, as the kernel
-// then stops the process until the next period.
-bool LibeventReactor::look_for_events(int64_t start_ns) {
-  if (start_ns < no_poll_before_ns_) return false;
-  if (start_ns >= usable_until_ns_) {
-    usable_until_ns_ = start_ns + kUsableNs;
+// For poll_time_; true when there were any. Another thread that wants the processor gets it:
+// nothing is lost by that, unless it keeps it for long. Then it is better to sleep, as who is woken
+// goes before such a thread; the same if a hypervisor took the processor. With less than two
+// processors all time is needed for work: under a quota what is spent here is missing there, as the
+// kernel then stops the process until the next period.
+bool LibeventReactor::look_for_events(MonoTime start_time) {
+  if (start_time < no_poll_before_) return false;
+  if (start_time >= usable_until_) {
+    usable_until_ = start_time + kUsableInterval;
     if (usable_processors() < 2) {
-      no_poll_before_ns_ = usable_until_ns_;
+      no_poll_before_ = usable_until_;
       return false;
     }
   }
-  int64_t now_ns = start_ns;
+  MonoTime now = start_time;
   do {
     HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     if (has_remote_) note_event();
     if (worked_) return true;
     sched_yield();
-    const int64_t before_ns = std::exchange(now_ns, clock_.mono_ns());
-    if (now_ns - before_ns > kLongTurnNs) no_poll_before_ns_ = now_ns + kNoPollNs;
-  } while (now_ns - start_ns < poll_ns_);
+    const MonoTime before = std::exchange(now, clock_.mono());
+    if (now - before > kLongTurn) no_poll_before_ = now + kNoPollTime;
+  } while (now - start_time < poll_time_);
   return false;
 }
 
 // Sets timer_fd_ when the earliest timer is another one than it is set to. A cancelled timer may
 // leave it set: the wake-up then finds nothing due.
 void LibeventReactor::arm_timer() {
-  const int64_t due_ns = timers_.next_due();
-  if (due_ns == armed_ns_ || due_ns == TimerQueue::kNever) return;
+  const MonoTime due = timers_.next_due();
+  if (due == armed_for_ || due == TimerQueue::kNever) return;
   itimerspec when{};
-  when.it_value.tv_sec = due_ns / kNsPerSecond;
-  when.it_value.tv_nsec = due_ns % kNsPerSecond;
+  when.it_value.tv_sec = due.time_since_epoch() / 1s;
+  when.it_value.tv_nsec = due.time_since_epoch() % 1s / 1ns;
   HF_ASSERT(timerfd_settime(timer_fd_, TFD_TIMER_ABSTIME, &when, nullptr) == 0);
-  armed_ns_ = due_ns;
+  armed_for_ = due;
 }
 
 void LibeventReactor::run_timers() {
   note_event();
-  armed_ns_ = TimerQueue::kNever;
-  const int64_t now_ns = clock_.mono_ns();
+  armed_for_ = TimerQueue::kNever;
+  const MonoTime now = clock_.mono();
   const TimerId limit = timers_.next_id();
-  while (auto task = timers_.take_due(now_ns, limit)) (*task)();
+  while (auto task = timers_.take_due(now, limit)) (*task)();
 }
 
 void LibeventReactor::run_remote_tasks() {

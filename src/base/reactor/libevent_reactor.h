@@ -10,7 +10,7 @@
 //  - a task or timer added during a turn runs in a later one, so a turn always ends;
 //  - a task that was never run is destroyed with the reactor, not run.
 //
-// Threads: post() and busy_ns() any; everything else the one thread that calls run().
+// Threads: post() and busy_time() any; everything else the one thread that calls run().
 // The reactor outlives every Conn and Listener made on it.
 #pragma once
 
@@ -39,14 +39,13 @@ class LibeventReactor final : public Reactor {
   LibeventReactor& operator=(const LibeventReactor&) = delete;
 
   Clock& clock() override { return clock_; }
-  TimerId run_after(int64_t delay_ms, Task task) override;
-  TimerId run_after_us(int64_t delay_us, Task task) override;
+  TimerId run_after(Duration delay, Task task) override;
   void cancel(TimerId timer) override { timers_.cancel(timer); }
   void post(Task task) override;
   bool run_after_events(Task&& task) override;
   void add_turn_end(Task hook) override { turn_end_.push_back(std::move(hook)); }
   void finish_turn_with(Task task) override { finishing_.push_back(std::move(task)); }
-  int64_t busy_ns() const override { return busy_ns_.load(std::memory_order_relaxed); }
+  Duration busy_time() const override { return busy_time_.load(std::memory_order_relaxed); }
   void run() override;
   // Called before run(): run() then returns at once.
   void stop() override { stopping_ = true; }
@@ -64,7 +63,7 @@ class LibeventReactor final : public Reactor {
   void set_poll(int64_t microseconds);
   // A watcher on base() calls this first when its event arrives.
   void note_event() {
-    if (waits_since_ns_ != 0) note_wait();
+    if (waits_since_ != MonoTime()) note_wait();
     worked_ = true;
   }
 
@@ -73,8 +72,8 @@ class LibeventReactor final : public Reactor {
 
   event* watch(int fd, void (*callback)(int, short, void*));
   void arm_timer();
-  void wait_for_events(int64_t now_ns);
-  bool look_for_events(int64_t start_ns);
+  void wait_for_events(MonoTime now);
+  bool look_for_events(MonoTime start_time);
   void note_wait();
   void run_timers();
   void run_remote_tasks();
@@ -89,20 +88,20 @@ class LibeventReactor final : public Reactor {
   std::vector<std::unique_ptr<Signal>> signals_;
 
   TimerQueue timers_;
-  int64_t armed_ns_ = TimerQueue::kNever;  // what timer_fd_ is set to
-  std::vector<Task> own_tasks_;            // posted by the reactor's thread
-  std::deque<Task> turn_end_;              // a deque: hooks may add hooks while they run
+  MonoTime armed_for_ = TimerQueue::kNever;  // what timer_fd_ is set to
+  std::vector<Task> own_tasks_;              // posted by the reactor's thread
+  std::deque<Task> turn_end_;                // a deque: hooks may add hooks while they run
   std::vector<Task> after_events_, finishing_;
   bool handles_events_ = false;
   bool stopping_ = false;
-  int64_t poll_ns_ = 0;
-  int64_t no_poll_before_ns_ = 0;
-  int64_t usable_until_ns_ = 0;  // when to ask again for the processors
-  bool worked_ = false;          // since the last wait: an event or a task
-  int64_t waits_since_ns_ = 0;   // 0: it does not wait
-  int64_t works_since_ns_ = 0;   // what lies before is in busy_ns_
-  std::atomic<int64_t> busy_ns_ = 0;
-  // Whether the last waits were shorter than poll_ns_, a bit each; and whether the one was that
+  Duration poll_time_ = 0s;
+  MonoTime no_poll_before_;
+  MonoTime usable_until_;  // when to ask again for the processors
+  bool worked_ = false;    // since the last wait: an event or a task
+  MonoTime waits_since_;   // 0: it does not wait
+  MonoTime works_since_;   // what lies before is in busy_time_
+  std::atomic<Duration> busy_time_;
+  // Whether the last waits were shorter than poll_time_, a bit each; and whether the one was that
   // followed waits like these: a request, a write and its answer take turns.
   uint8_t short_waits_ = 0;
   std::bitset<8> short_next_{0xff};

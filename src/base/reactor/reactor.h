@@ -5,7 +5,7 @@
 // the order they were added. The hooks are where the group commit is submitted and where replies
 // are written: once a turn, not once a command.
 //
-// Threads: everything but post() and busy_ns() is called on the reactor's thread only.
+// Threads: everything but post() and busy_time() is called on the reactor's thread only.
 // The real one is LibeventReactor; the simulated one (tests/support/sim) runs on virtual time.
 #pragma once
 
@@ -17,7 +17,7 @@
 
 namespace holdfast {
 
-using Task = std::function<void()>;
+using Task = std::move_only_function<void()>;
 using TimerId = uint64_t;  // never reused; 0 is no timer
 
 class Reactor {
@@ -26,9 +26,8 @@ class Reactor {
 
   virtual Clock& clock() = 0;
 
-  // Runs `task` once, at least `delay_ms` from now. Never inside this call.
-  virtual TimerId run_after(int64_t delay_ms, Task task) = 0;
-  virtual TimerId run_after_us(int64_t delay_us, Task task) = 0;
+  // Runs `task` once, at least `delay` from now. Never inside this call.
+  virtual TimerId run_after(Duration delay, Task task) = 0;
   // A timer that already ran, or 0, is ignored.
   virtual void cancel(TimerId timer) = 0;
 
@@ -45,7 +44,7 @@ class Reactor {
   // Runs `task` once, after this turn's hooks. A simulated reactor runs it in the next turn.
   virtual void finish_turn_with(Task task) { post(std::move(task)); }
   // Time spent working and not waiting, so far. Any thread may ask. Simulated work takes none.
-  virtual int64_t busy_ns() const { return 0; }
+  virtual Duration busy_time() const { return {}; }
 
   // Runs turns until stop(). stop() lets the current turn end, hooks included.
   virtual void run() = 0;

@@ -23,11 +23,8 @@ class ReactorScope final : public Reactor {
   Reactor& real() { return real_; }
 
   Clock& clock() override { return real_.clock(); }
-  TimerId run_after(int64_t delay_ms, Task task) override {
-    return real_.run_after(delay_ms, lifetime_.guard(std::move(task)));
-  }
-  TimerId run_after_us(int64_t delay_us, Task task) override {
-    return real_.run_after_us(delay_us, lifetime_.guard(std::move(task)));
+  TimerId run_after(Duration delay, Task task) override {
+    return real_.run_after(delay, lifetime_.guard(std::move(task)));
   }
   void cancel(TimerId timer) override { real_.cancel(timer); }
   void post(Task task) override { real_.post(lifetime_.guard(std::move(task))); }

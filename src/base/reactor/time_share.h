@@ -12,24 +12,24 @@ namespace holdfast {
 
 class TimeShare {
  public:
-  explicit TimeShare(Clock& clock) : clock_(clock), ended_ns_(clock.mono_ns()) {}
+  explicit TimeShare(Clock& clock) : clock_(clock), ended_at_(clock.mono()) {}
 
   void begin() {
-    began_ns_ = clock_.mono_ns();
-    until_ns_ = began_ns_ + std::min((began_ns_ - ended_ns_) / 4, kMostNs);
+    began_at_ = clock_.mono();
+    until_ = began_at_ + std::min((began_at_ - ended_at_) / 4, kMostTime);
   }
   // To be asked after each step. Where work takes no time, in the simulation, one is enough.
   bool over() {
-    ended_ns_ = clock_.mono_ns();
-    return ended_ns_ >= until_ns_ || ended_ns_ == began_ns_;
+    ended_at_ = clock_.mono();
+    return ended_at_ >= until_ || ended_at_ == began_at_;
   }
 
  private:
-  static constexpr int64_t kMostNs = 1'000'000;  // nobody should notice
+  static constexpr Duration kMostTime = 1ms;  // nobody should notice
 
   Clock& clock_;
-  int64_t ended_ns_;
-  int64_t began_ns_ = 0, until_ns_ = 0;
+  MonoTime ended_at_;
+  MonoTime began_at_, until_;
 };
 
 }  // namespace holdfast

@@ -4,8 +4,6 @@
 // Invariant: by_time_ and due_of_ hold the same timers. Ids grow and are never reused.
 #pragma once
 
-#include <cstdint>
-#include <limits>
 #include <map>
 #include <optional>
 #include <unordered_map>
@@ -18,12 +16,12 @@ namespace holdfast {
 
 class TimerQueue {
  public:
-  static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
+  static constexpr MonoTime kNever = MonoTime::max();
 
-  TimerId add(int64_t due_ns, Task task) {
+  TimerId add(MonoTime due, Task task) {
     const TimerId id = next_id_++;
-    by_time_.emplace(std::pair(due_ns, id), std::move(task));
-    due_of_.emplace(id, due_ns);
+    by_time_.emplace(std::pair(due, id), std::move(task));
+    due_of_.emplace(id, due);
     return id;
   }
 
@@ -37,16 +35,16 @@ class TimerQueue {
   }
 
   bool empty() const { return by_time_.empty(); }
-  int64_t next_due() const { return empty() ? kNever : by_time_.begin()->first.first; }
+  MonoTime next_due() const { return empty() ? kNever : by_time_.begin()->first.first; }
   // Every timer added from now on has an id of at least this.
   TimerId next_id() const { return next_id_; }
 
-  // Takes out the first task that is due at `now_ns` and has an id below `limit`.
-  std::optional<Task> take_due(int64_t now_ns, TimerId limit) {
+  // Takes out the first task that is due at `now` and has an id below `limit`.
+  std::optional<Task> take_due(MonoTime now, TimerId limit) {
     if (empty()) return std::nullopt;
     const auto first = by_time_.begin();
-    const auto [due_ns, id] = first->first;
-    if (due_ns > now_ns || id >= limit) return std::nullopt;
+    const auto [due, id] = first->first;
+    if (due > now || id >= limit) return std::nullopt;
     Task task = std::move(first->second);
     by_time_.erase(first);
     due_of_.erase(id);
@@ -54,16 +52,9 @@ class TimerQueue {
   }
 
  private:
-  std::map<std::pair<int64_t, TimerId>, Task> by_time_;
-  std::unordered_map<TimerId, int64_t> due_of_;
+  std::map<std::pair<MonoTime, TimerId>, Task> by_time_;
+  std::unordered_map<TimerId, MonoTime> due_of_;
   TimerId next_id_ = 1;
 };
-
-// When a timer set at `now_ns` is due. Clamps: negative delays are none, endless ones stay endless.
-inline int64_t timer_due_ns(int64_t now_ns, int64_t delay_ms) {
-  constexpr int64_t kLongestMs = TimerQueue::kNever / 4 / kNsPerMs;
-  if (delay_ms <= 0) return now_ns;
-  return now_ns + (delay_ms < kLongestMs ? delay_ms : kLongestMs) * kNsPerMs;
-}
 
 }  // namespace holdfast

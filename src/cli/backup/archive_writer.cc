@@ -21,14 +21,14 @@ namespace holdfast {
 namespace {
 
 // Each pack is a request that costs money, and the writes since the last one can be lost.
-constexpr int64_t kPackEveryNs = 2 * kNsPerSecond;
+constexpr Duration kPackEvery = 2s;
 constexpr size_t kFullPackBytes = 32 << 20;
 // Every reader needs the packs behind the newest manifest.
 constexpr uint64_t kManifestEveryPacks = 150, kManifestEveryBytes = 64 << 20;
-constexpr int64_t kCheckEveryNs = 10 * kNsPerSecond;
-constexpr int64_t kSilentWriterNs =
-    3 * kPackEveryNs;                            // A writer that is silent for longer has ended.
-constexpr int64_t kOutageNs = 5 * kNsPerSecond;  // Shorter failures disturb nobody.
+constexpr Duration kCheckEvery = 10s;
+constexpr Duration kSilentWriterTime =
+    3 * kPackEvery;                   // A writer that is silent for longer has ended.
+constexpr Duration kOutageTime = 5s;  // Shorter failures disturb nobody.
 
 // Removes the objects with lower numbers, except those of writers after `writer`.
 Status remove_before(ObjectStore& store, uint64_t number, const ArchiveWriterId& writer) {
@@ -144,11 +144,11 @@ Status ArchiveWriter::wait_for_silence(const ArchiveReader& reader) {
                place_.c_str());
   // The last upload of a writer that was killed may still arrive, so it takes two.
   int arrived = 0;
-  for (int64_t heard_ns = clock_.mono_ns(); clock_.mono_ns() - heard_ns < kSilentWriterNs;) {
+  for (MonoTime heard_at = clock_.mono(); clock_.mono() - heard_at < kSilentWriterTime;) {
     pause_ms(kMsPerSecond);
     const Status read = store_->read(std::vector{next.in(kPacks)}, [&](size_t, auto bytes) {
       if (!bytes) return false;
-      heard_ns = clock_.mono_ns();
+      heard_at = clock_.mono();
       ++next.number;
       ++arrived;
       return true;
@@ -184,7 +184,7 @@ Status ArchiveWriter::claim(const ArchiveReader& reader) {
     if (const Status put = store_->put(mark, seal_object(mark, {})); !put.ok()) return put;
   }
   id_ = tried_;
-  sent_ns_ = checked_ns_ = listed_ns_ = clock_.mono_ns();
+  sent_at_ = checked_at_ = listed_at_ = clock_.mono();
   return {};
 }
 
@@ -229,18 +229,18 @@ void ArchiveWriter::note_gaps(const std::vector<ObjectName>& packs, uint64_t las
 // A list of all packs takes a request for each thousand, so a large archive is listed more rarely,
 // and beside the uploads. If the list fails, the next one will do.
 void ArchiveWriter::look_for_losses() {
-  constexpr int64_t kNsForEachPack = kCheckEveryNs / 1000;
+  constexpr Duration kTimeForEachPack = kCheckEvery / 1000;
   if (!listing_.valid()) {
     uint64_t first = last_pack_;
     for (const auto& [path, part] : outline_.parts) first = std::min(first, part.first_pack);
-    const int64_t every_ns =
-        kCheckEveryNs + static_cast<int64_t>(last_pack_ - first) * kNsForEachPack;
-    if (clock_.mono_ns() - listed_ns_ < every_ns) return;
+    const Duration every =
+        kCheckEvery + static_cast<int64_t>(last_pack_ - first) * kTimeForEachPack;
+    if (clock_.mono() - listed_at_ < every) return;
     listed_upto_ = last_pack_;
     listing_ = std::async(std::launch::async, [this] { return store_->list(std::string(kPacks)); });
   }
   if (listing_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
-  listed_ns_ = clock_.mono_ns();
+  listed_at_ = clock_.mono();
   const Result<std::vector<std::string>> names = listing_.get();
   if (!names.ok()) return;
   const std::vector<ObjectName> packs = objects_in(kPacks, names.value());
@@ -253,7 +253,7 @@ void ArchiveWriter::look_for_losses() {
 Status ArchiveWriter::check_still_newest() {
   const Result<std::vector<std::string>> names = store_->list(std::string(kManifests));
   if (!names.ok()) return names.status();
-  checked_ns_ = clock_.mono_ns();
+  checked_at_ = clock_.mono();
   const std::vector<ObjectName> manifests = objects_in(kManifests, names.value());
   if (!manifests.empty() && manifests.back().writer == id_) {
     if (manifests.back().number < manifest_at_) needs_manifest_ = true;
@@ -393,26 +393,26 @@ void ArchiveWriter::begin_removal() {
 }
 
 Status ArchiveWriter::send() {
-  sent_ns_ = clock_.mono_ns();
+  sent_at_ = clock_.mono();
   Status status = send_pack();
   const bool prunes = removed_in_ != 0 && removed_in_ <= last_pack_;
   const bool due = prunes || needs_manifest_ || outline_.closed ||
                    last_pack_ - manifest_at_ >= kManifestEveryPacks ||
                    bytes_since_manifest_ >= kManifestEveryBytes;
   if (status.ok() && due && manifest_at_ != last_pack_) status = send_manifest(id_);
-  if (status.ok() && (due || sent_ns_ - checked_ns_ > kCheckEveryNs)) status = check_still_newest();
+  if (status.ok() && (due || sent_at_ - checked_at_ > kCheckEvery)) status = check_still_newest();
   if (status.ok() && prunes) begin_removal();
   return status;
 }
 
 Status ArchiveWriter::work() {
-  const bool hurries = failing_since_ns_ == 0 && is_full();
-  if (!hurries && clock_.mono_ns() - sent_ns_ < kPackEveryNs) return {};
+  const bool hurries = failing_since_ == MonoTime() && is_full();
+  if (!hurries && clock_.mono() - sent_at_ < kPackEvery) return {};
   const Status sent = send();
   if (id_.generation == 0) return sent;
   if (sent.ok()) look_for_losses();
-  if (sent.ok() || failing_since_ns_ == 0) failing_since_ns_ = sent.ok() ? 0 : sent_ns_;
-  const bool lasts = !sent.ok() && clock_.mono_ns() - failing_since_ns_ > kOutageNs;
+  if (sent.ok() || failing_since_ == MonoTime()) failing_since_ = sent.ok() ? MonoTime() : sent_at_;
+  const bool lasts = !sent.ok() && clock_.mono() - failing_since_ > kOutageTime;
   if (lasts && sent.code() != Code::kUnavailable) return sent;
   const std::lock_guard lock(mutex_);
   if (sent.ok() || (lasts && problem_.ok())) problem_ = sent;

@@ -81,8 +81,8 @@ class ArchiveWriter final : public BackupDestination {
   uint64_t removed_in_ = 0;  // the pack that removes a part whose objects are still there; 0: none
   bool needs_manifest_ = false;  // The store has lost the newest one, or a pack that readers need.
   uint64_t listed_upto_ = 0;     // the last pack that `listing_` must show
-  int64_t sent_ns_ = 0, checked_ns_ = 0, listed_ns_ = 0;
-  int64_t failing_since_ns_ = 0;  // 0: the last attempt succeeded
+  MonoTime sent_at_, checked_at_, listed_at_;
+  MonoTime failing_since_;  // 0: the last attempt succeeded
 
   mutable std::mutex mutex_;  // guards what follows
   std::string records_;       // of the pack that is being filled

@@ -34,7 +34,7 @@ namespace {
 volatile std::sig_atomic_t interrupted = 0;
 
 constexpr int kFirstContactS = 10;  // A shard lacks a primary while it joins or fails over.
-constexpr int64_t kLookForShardsNs = 5 * kNsPerSecond;
+constexpr Duration kLookForShardsTime = 5s;
 
 std::vector<Address> servers_to_back_up(const BackupCommand& command) {
   std::vector<Address> servers;
@@ -110,15 +110,15 @@ class Backup {
   std::vector<Pulled> shards_;
   std::vector<BackupShards> listed_;
   int64_t as_of_ms_ = 0;  // what there was when shards were looked for last
-  int64_t looked_ns_ = 0;
+  MonoTime looked_at_;
   int64_t found_ms_ = 0;  // when there were no other shards than those that were found last
-  int64_t begun_ns_ = 0;
-  Status look_problem_;             // why the last look for shards failed
-  uint64_t size_ = 0;               // of the copies, estimated; 0: not known
-  int64_t ends_ms_ = 0;             // all shards are whole: there is a backup of that moment
-  bool resumes_ = command_.follow;  // The backup goes on with the parts that are there.
-  int64_t prunes_ns_ = INT64_MIN;   // when it is time to prune again
-  int64_t tells_ns_ = INT64_MIN;    // when it is time to tell the moment again
+  MonoTime begun_at_;
+  Status look_problem_;                   // why the last look for shards failed
+  uint64_t size_ = 0;                     // of the copies, estimated; 0: not known
+  int64_t ends_ms_ = 0;                   // all shards are whole: there is a backup of that moment
+  bool resumes_ = command_.follow;        // The backup goes on with the parts that are there.
+  MonoTime prunes_at_ = MonoTime::min();  // when it is time to prune again
+  MonoTime tells_at_ = MonoTime::min();   // when it is time to tell the moment again
   bool knows_origin_ = false;  // The last look has shown that the stores are those of the backup.
   ProgressLine progress_;
 };
@@ -214,7 +214,7 @@ Status Backup::begin() {
     return found.status();
   });
   if (!reached.ok()) return reached;
-  begun_ns_ = looked_ns_ = clock_.mono_ns();
+  begun_at_ = looked_at_ = clock_.mono();
   size_ = finder_.data_bytes(shards);
   const Result<FoundBackup> before = destination_.find();
   if (!before.ok() && before.status().code() == Code::kCorrupt) return before.status();
@@ -312,7 +312,7 @@ Status Backup::list_shards() {
 
 // Shards come and go while a cluster grows and shrinks.
 Status Backup::look_for_shards() {
-  looked_ns_ = clock_.mono_ns();
+  looked_at_ = clock_.mono();
   const int64_t found_before_ms = found_ms_;
   const auto found = find();
   look_problem_ = found.status();
@@ -359,18 +359,19 @@ Status Backup::look() {
     for (const Pulled& shard : shards_) ends_ms_ = std::max(ends_ms_, shard.now->clock_ms());
     const Status exact = command_.follow || shards_.size() == 1 ? Status() : end_at_one_moment();
     if (exact.code() == Code::kStale) {
-      ends_ms_ = looked_ns_ = 0;
+      ends_ms_ = 0;
+      looked_at_ = {};
     } else if (!exact.ok()) {
       ends_ms_ += kYoungPartMs;
       std::fprintf(stderr, "the shards may be a few milliseconds apart in this backup: %s\n",
                    exact.message().c_str());
     }
   }
-  if (clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
+  if (clock_.mono() - looked_at_ > kLookForShardsTime) {
     if (const Status looked = look_for_shards(); !looked.ok()) return looked;
   }
-  if (command_.follow && ends_ms_ != 0 && clock_.mono_ns() > tells_ns_) tell_moment();
-  if (command_.keep_s > 0 && clock_.mono_ns() > prunes_ns_) prune();
+  if (command_.follow && ends_ms_ != 0 && clock_.mono() > tells_at_) tell_moment();
+  if (command_.keep_s > 0 && clock_.mono() > prunes_at_) prune();
   return {};
 }
 
@@ -448,7 +449,7 @@ void Backup::tell_progress() {
     bytes += newest.bytes();
     as_of_ms = std::min(as_of_ms, shard.now->clock_ms());
   }
-  const double seconds = static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
+  const double seconds = to_seconds(clock_.mono() - begun_at_);
   const double rate = static_cast<double>(bytes) / kMb / seconds;
   std::string line = fmt::format("{:.0f} MB, {:.0f} MB/s", static_cast<double>(bytes) / kMb, rate);
   if (ends_ms_ != 0) line += ", as of " + moment_text(as_of_ms);
@@ -463,7 +464,7 @@ void Backup::tell_progress() {
 void Backup::tell_moment() {
   const Result<FoundBackup> found = destination_.find();
   const int64_t moment_ms = found.ok() ? newest_moment(found.value()) : 0;
-  tells_ns_ = clock_.mono_ns() + (moment_ms == 0 ? 1 : 60) * kNsPerSecond;
+  tells_at_ = clock_.mono() + (moment_ms == 0 ? 1 : 60) * 1s;
   if (moment_ms != 0) notice_.reach(moment_ms);
 }
 
@@ -471,7 +472,7 @@ void Backup::tell_moment() {
 // long enough ago. The newest moment that can be restored is kept, however old it is.
 void Backup::prune() {
   // Pruning reads the points of all parts, so it is rare.
-  prunes_ns_ = clock_.mono_ns() + std::max<int64_t>(60, command_.keep_s / 100) * kNsPerSecond;
+  prunes_at_ = clock_.mono() + std::max<int64_t>(60, command_.keep_s / 100) * 1s;
   const Result<FoundBackup> found = destination_.find();
   if (!found.ok()) {
     if (found.status().code() != Code::kInvalid) {

@@ -34,7 +34,7 @@ bool parse_offset(std::string_view text, int64_t* seconds) {
 }
 
 // `zone`: empty for the time here. False: there is no such time, as clocks may skip an hour.
-bool to_seconds(const std::tm& time, std::string_view zone, int64_t* seconds) {
+bool to_unix_seconds(const std::tm& time, std::string_view zone, int64_t* seconds) {
   std::tm same = time;
   int64_t offset = 0;
   if (zone.empty()) {
@@ -75,7 +75,7 @@ bool parse_moment(std::string_view text, int64_t* ms) {
   }
   while (*rest == ' ') ++rest;
   int64_t seconds = 0;
-  if (!to_seconds(time, rest, &seconds)) return false;
+  if (!to_unix_seconds(time, rest, &seconds)) return false;
   *ms = seconds * kMsPerSecond + part;
   return *ms > 0;
 }

@@ -139,7 +139,7 @@ class RcloneStore final : public ObjectStore {
   // A store can fail at one kind of job while it does the others.
   struct Job {
     const char* purpose;
-    std::atomic<int64_t> unknown_since_ns = 0;  // 0: the last run had no unknown error
+    std::atomic<MonoTime> unknown_since = {};  // 0: the last run had no unknown error
   };
 
   std::string path_of(const std::string& name) const {
@@ -152,15 +152,15 @@ class RcloneStore final : public ObjectStore {
         run_rclone(std::move(words), input, place_.starts_with(kS3Prefix), job.purpose);
     const Status status = with_context(place_, output.status());
     if (status.code() != Code::kIo) {
-      job.unknown_since_ns = 0;
+      job.unknown_since = MonoTime();
       if (output.ok()) return output;
       // Unlike a node's denial, that of a store is not worth waiting out.
       return status.code() == Code::kDenied ? Status::io(status.message()) : status;
     }
-    const int64_t now_ns = RealClock().mono_ns();
-    int64_t since_ns = 0;
-    const bool is_first = job.unknown_since_ns.compare_exchange_strong(since_ns, now_ns);
-    const bool lasts = !is_first && now_ns - since_ns >= kStorePatienceS * kNsPerSecond;
+    const MonoTime now = RealClock().mono();
+    MonoTime since = {};
+    const bool is_first = job.unknown_since.compare_exchange_strong(since, now);
+    const bool lasts = !is_first && now - since >= kStorePatienceS * 1s;
     return lasts ? status : Status::unavailable(status.message());
   }
 

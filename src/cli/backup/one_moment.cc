@@ -65,11 +65,11 @@ Result<LogEnds> read_ends(const Primaries& primaries,
 // the logs have all of each. Gives commits that include those logs, or nothing after the deadline.
 Result<std::optional<LogEnds>> wait_for_transactions(const Primaries& primaries,
                                                      const std::vector<ShardFinder::Found>& shards,
-                                                     int64_t deadline_ns) {
+                                                     MonoTime deadline) {
   for (std::map<ShardId, Seq> wanted;; pause_ms(1)) {
     const Result<LogEnds> read = read_ends(primaries, shards);
     if (!read.ok()) return read.status();
-    if (RealClock().mono_ns() >= deadline_ns) return std::optional<LogEnds>();
+    if (RealClock().mono() >= deadline) return std::optional<LogEnds>();
     const LogEnds& ends = read.value();
     if (wanted.empty() && !ends.writing) wanted = ends.last;
     const auto is_committed = [&ends](const auto& each) {
@@ -82,26 +82,27 @@ Result<std::optional<LogEnds>> wait_for_transactions(const Primaries& primaries,
 }  // namespace
 
 Status RemoteClock::measure(RespClient& server) {
-  constexpr int64_t kNsPerUsOfDrift = 10'000'000;  // two clocks may differ by 100 ppm
+  constexpr int64_t kDrift = 10'000;  // two clocks may differ by 100 ppm
   RealClock clock;
-  const int64_t asked_us = clock.wall_us(), asked_ns = clock.mono_ns();
+  const int64_t asked_us = clock.wall_us();
+  const MonoTime asked_at = clock.mono();
   const Result<RespValue> time = server.ask_ok({"TIME"});
   if (!time.ok()) return time.status();
-  const int64_t now_ns = clock.mono_ns();
+  const MonoTime now = clock.mono();
   const std::vector<RespValue>& parts = time.value().elements;
   uint32_t seconds = 0, micros = 0;
   if (parts.size() != 2 || parse_number(std::string_view(parts[0].text), &seconds) != std::errc() ||
       parse_number(std::string_view(parts[1].text), &micros) != std::errc()) {
     return Status::invalid("the answer to TIME is not a time");
   }
-  const int64_t error_us = (now_ns - asked_ns) / 2000;
+  const int64_t error_us = (now - asked_at) / 2 / 1us;
   const int64_t ahead_us = int64_t{seconds} * 1'000'000 + micros - (asked_us + error_us);
-  const int64_t old_error_us = error_us_ + (now_ns - measured_ns_) / kNsPerUsOfDrift;
+  const int64_t old_error_us = error_us_ + (now - measured_at_) / kDrift / 1us;
   const bool was_set = std::abs(ahead_us - ahead_us_) > error_us + old_error_us;
-  if (measured_ns_ != 0 && error_us > old_error_us && !was_set) return {};
+  if (measured_at_ != MonoTime() && error_us > old_error_us && !was_set) return {};
   ahead_us_ = ahead_us;
   error_us_ = error_us;
-  measured_ns_ = now_ns;
+  measured_at_ = now;
   return {};
 }
 
@@ -122,22 +123,21 @@ Result<std::map<ShardId, Seq>> commits_at_one_moment(const std::vector<ShardFind
   RealClock clock;
   // The first reading pauses nothing. It shows that the questions are allowed, and how long they
   // take.
-  int64_t begun_ns = clock.mono_ns();
+  MonoTime begun_at = clock.mono();
   if (const Result<LogEnds> first = read_ends(primaries, shards); !first.ok())
     return first.status();
   while (true) {
-    const int64_t took_ms = 1 + (clock.mono_ns() - begun_ns) / kNsPerMs;
+    const int64_t took_ms = 1 + (clock.mono() - begun_at) / 1ms;
     const int64_t pause_ms = kLeastPauseMs + 3 * took_ms;
     if (pause_ms > kMostPauseMs) {
       return Status::unavailable("the primaries answer, commit or end transactions too slowly");
     }
     std::string pause;
     append_command(&pause, {"CLIENT", "PAUSE", std::to_string(pause_ms), "WRITE"});
-    begun_ns = clock.mono_ns();
+    begun_at = clock.mono();
     const auto paused = ask_all(primaries, std::vector(shards.size(), pause));
     if (!paused.ok()) return paused.status();
-    const auto ends =
-        wait_for_transactions(primaries, shards, begun_ns + (pause_ms - 1) * kNsPerMs);
+    const auto ends = wait_for_transactions(primaries, shards, begun_at + from_ms(pause_ms - 1));
     if (!ends.ok()) return ends.status();
     if (const std::optional<LogEnds>& found = ends.value()) return found->committed;
   }

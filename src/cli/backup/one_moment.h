@@ -6,6 +6,7 @@
 #include <map>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/status.h"
 #include "cli/shard_finder.h"
 #include "resp/protocol/resp_client.h"
@@ -25,7 +26,7 @@ class RemoteClock {
  private:
   int64_t ahead_us_ = 0;
   int64_t error_us_ = 0;
-  int64_t measured_ns_ = 0;  // 0: never
+  MonoTime measured_at_;  // 0: never
 };
 
 // Finds the newest committed entry of each shard while the writes of all primaries are paused. If

@@ -24,7 +24,7 @@ ShardBackup::ShardBackup(BackupDestination& destination, Work work)
       wait_(fmt::format("shard {}", work_.shard),
             {.seconds = work_.patient ? Wait::kNoDeadline : kShardPatienceS, .min_pause_ms = 500},
             nullptr),
-      caught_up_ns_(RealClock().mono_ns()),
+      caught_up_at_(RealClock().mono()),
       thread_([this] { run(); }) {}
 
 ShardBackup::~ShardBackup() { (void)end(); }
@@ -39,9 +39,7 @@ void ShardBackup::tell(const Status& status) {
   problem_ = status;
 }
 
-int64_t ShardBackup::behind_s() const {
-  return (RealClock().mono_ns() - caught_up_ns_) / kNsPerSecond;
-}
+int64_t ShardBackup::behind_s() const { return (RealClock().mono() - caught_up_at_.load()) / 1s; }
 
 void ShardBackup::run() {
   while (!stops_ && !ended_) {
@@ -79,10 +77,10 @@ Status ShardBackup::follow() {
   Status status = client.connect(primary.value().host, primary.value().port);
   if (!status.ok()) return as_passing(status);
   client.wait_up_to(kPatienceS);
-  begun_ns_ = RealClock().mono_ns();
+  begun_at_ = RealClock().mono();
   bytes_ = 0;
   time_client_.reset();  // the primary may be another one
-  measured_ns_ = 0;
+  measured_at_ = {};
   status = greet(client);
   return status.ok() ? take_log(client, primary.value()) : status;
 }
@@ -96,11 +94,11 @@ void ShardBackup::make_writer() {
 }
 
 void ShardBackup::measure_clock(const Address& primary) {
-  constexpr int64_t kEveryNs = 2 * kNsPerSecond;
+  constexpr Duration kEvery = 2s;
   constexpr int kFirstReadings = 8;
-  const int64_t now_ns = RealClock().mono_ns();
-  if (work_.shard == 0 || now_ns - measured_ns_ < kEveryNs) return;
-  measured_ns_ = now_ns;
+  const MonoTime now = RealClock().mono();
+  if (work_.shard == 0 || now - measured_at_ < kEvery) return;
+  measured_at_ = now;
   const int readings = time_client_ ? 1 : kFirstReadings;
   Status status;
   if (!time_client_) {
@@ -179,12 +177,12 @@ Status ShardBackup::add_log(std::string_view part) {
 
 // What has come is on disk soon, be the server silent or not.
 Status ShardBackup::take_log(RespClient& client, const Address& primary) {
-  constexpr int64_t kSyncNs = kNsPerSecond / 5;
+  constexpr Duration kSyncTime = 200ms;
   RealClock clock;
-  int64_t due_ns = 0;
+  MonoTime due = {};
   bool announces = work_.patient;
   while (!stops_) {
-    const int64_t left_ms = std::max<int64_t>(0, due_ns - clock.mono_ns()) / kNsPerMs;
+    const int64_t left_ms = std::max(Duration(), due - clock.mono()) / 1ms;
     if (!writer_->has_news() || client.has_more_within(left_ms)) {
       const Result<std::string> part = client.receive_some();
       if (!part.ok()) return primary_lost(primary, part.status());
@@ -195,11 +193,11 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
       if (!added.ok()) return added;
     }
     const bool first = writer_->whole() && !whole_;
-    if (!first && clock.mono_ns() < due_ns) continue;
+    if (!first && clock.mono() < due) continue;
     if (const Status synced = writer_->sync(); !synced.ok()) return synced;
-    const int64_t now_ns = clock.mono_ns();
-    due_ns = now_ns + kSyncNs;
-    if (writer_->caught_up()) caught_up_ns_ = now_ns;
+    const MonoTime now = clock.mono();
+    due = now + kSyncTime;
+    if (writer_->caught_up()) caught_up_at_ = now;
     clock_ms_ = writer_->clock_ms();
     whole_ = writer_->whole();
     if (whole_ && std::exchange(announces, false)) {
@@ -221,7 +219,7 @@ Status ShardBackup::pace(uint64_t bytes) {
   (void)wait_.note({});
   if (work_.bytes_per_second == 0) return {};
   const double due_s = static_cast<double>(bytes_) / static_cast<double>(work_.bytes_per_second);
-  const double took_s = static_cast<double>(RealClock().mono_ns() - begun_ns_) / kNsPerSecond;
+  const double took_s = to_seconds(RealClock().mono() - begun_at_);
   if (due_s > took_s) pause_ms(static_cast<int64_t>((due_s - took_s) * 1000));
   return {};
 }

@@ -13,6 +13,7 @@
 #include <string>
 #include <thread>
 
+#include "base/clock.h"
 #include "base/net/net.h"
 #include "cli/backup/backup_destination.h"
 #include "cli/backup/backup_writer.h"
@@ -82,15 +83,15 @@ class ShardBackup {
   std::optional<BackupEnd> end_;  // guarded by adding_
   RemoteClock remote_clock_;      // of the primary
   std::optional<RespClient> time_client_;
-  int64_t measured_ns_ = 0;
+  MonoTime measured_at_;
   bool warned_of_clock_ = false;
-  int64_t begun_ns_ = 0;
+  MonoTime begun_at_;
   Wait wait_;       // It is silent, because the main thread tells the problems of all shards.
   int copies_ = 0;  // that were begun
   std::atomic<bool> stops_ = false, whole_ = false, ended_ = false;
   std::atomic<bool> failed_ = false;  // the destination has
   std::atomic<int64_t> clock_ms_ = 0;
-  std::atomic<int64_t> caught_up_ns_ = 0;  // all that there was, was on disk
+  std::atomic<MonoTime> caught_up_at_ = {};  // all that there was, was on disk
   std::atomic<uint64_t> bytes_ = 0;
   mutable std::mutex mutex_;
   Status problem_;      // guarded by mutex_

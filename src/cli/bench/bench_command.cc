@@ -57,7 +57,7 @@ class Bench {
   std::span<LoadClient> clients_for(const BenchWorkload& workload, const LoadClient::Draw& draw);
   Status run_part(std::span<LoadClient> clients, int64_t ns, LoadOutcome* outcome);
   Status fill();
-  Status measure(Measurement* measured, int64_t ns);
+  Status measure(Measurement* measured, Duration length);
   void conclude(const std::vector<Measurement>& all) const;
   Result<int64_t> delete_at(const Address& server) const;
 
@@ -174,16 +174,16 @@ Status Bench::fill() {
   return status;
 }
 
-Status Bench::measure(Measurement* measured, int64_t ns) {
-  constexpr int64_t kPartNs = 250 * kNsPerMs;
+Status Bench::measure(Measurement* measured, Duration length) {
+  constexpr Duration kPartTime = 250ms;
   SeededRandom random(secure_seed());
   const LoadClient::Draw any = [&] { return random.below(keys_); };
   const std::span<LoadClient> clients = clients_for(measured->workload, any);
-  const int64_t end_ns = RealClock().mono_ns() + ns;
-  for (int64_t left = ns; left > 0 && bench_interrupted_by == 0;
-       left = end_ns - RealClock().mono_ns()) {
+  const MonoTime end_time = RealClock().mono() + length;
+  for (Duration left = length; left > 0s && bench_interrupted_by == 0;
+       left = end_time - RealClock().mono()) {
     LoadOutcome part;
-    if (Status status = run_part(clients, std::min(left, kPartNs), &part); !status.ok())
+    if (Status status = run_part(clients, std::min(left, kPartTime) / 1ns, &part); !status.ok())
       return status;
     measured->add(part);
   }
@@ -198,12 +198,12 @@ Status Bench::measure_all() {
   if (Status filled = fill(); !filled.ok() || bench_interrupted_by != 0) return filled;
   if (!command_.json) say("{}", bench_heading());
   const std::vector<BenchWorkload> planned = workloads();
-  const int64_t each_ns = command_.seconds * kNsPerSecond / std::ssize(planned);
+  const Duration length = Duration(command_.seconds * 1s) / std::ssize(planned);
   std::vector<Measurement> all;
   for (const BenchWorkload& workload : planned) {
     std::fflush(stdout);
     all.push_back({workload, std::min(1.0, usable_processors())});
-    Status status = measure(&all.back(), each_ns);
+    Status status = measure(&all.back(), length);
     if (!status.ok() || bench_interrupted_by != 0) return status;
     if (!command_.json) say("{}", bench_row(all.back()));
   }

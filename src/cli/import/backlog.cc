@@ -7,22 +7,22 @@
 
 namespace holdfast {
 
-void Backlog::add(DbKey key, int64_t now_ns) {
+void Backlog::add(DbKey key, MonoTime now) {
   loaded(key, false);
   const auto [at, is_new] = waiting_.try_emplace(std::move(key));
   if (!is_new) return;
-  at->second = queue_.emplace(queue_.end(), &at->first, now_ns);
+  at->second = queue_.emplace(queue_.end(), &at->first, now);
   bytes_ += kOverheadBytes + at->first.name.size();
 }
 
 // A step that the copy includes is dropped, but its key is still taken, and so compared again.
-void Backlog::add(DbKey key, Step step, uint64_t offset, int64_t now_ns) {
+void Backlog::add(DbKey key, Step step, uint64_t offset, MonoTime now) {
   const auto read = ahead_.find(key);
   const bool may_be_included = read != ahead_.end() && offset <= read->second.last;
   if (!is_in_step(key) || (may_be_included && offset > read->second.first)) {
-    return add(std::move(key), now_ns);
+    return add(std::move(key), now);
   }
-  if (replays_.empty()) first_replay_ns_ = now_ns;
+  if (replays_.empty()) first_replay_at_ = now;
   std::vector<Step>& steps = replays_[key];
   if (may_be_included) return;
   for (const std::string& word : step.words) replay_bytes_ += kOverheadBytes + word.size();
@@ -61,44 +61,44 @@ void Backlog::stop_waiting(const DbKey& key) {
 }
 
 void Backlog::end_rests() {
-  for (auto& [key, rest] : rests_) rest.until_ns = 0;
+  for (auto& [key, rest] : rests_) rest.until = {};
 }
 
-Backlog::Work Backlog::take(size_t max_keys, int64_t now_ns) {
+Backlog::Work Backlog::take(size_t max_keys, MonoTime now) {
   HF_ASSERT(queue_.size() == waiting_.size());
-  std::erase_if(rests_, [this, now_ns](const auto& each) {
+  std::erase_if(rests_, [this, now](const auto& each) {
     const auto& [key, rest] = each;
-    if (rest.until_ns <= now_ns && rest.changed_ns) add(key, *rest.changed_ns);
-    return rest.until_ns <= now_ns;
+    if (rest.until <= now && rest.changed_at) add(key, *rest.changed_at);
+    return rest.until <= now;
   });
   Work work;
   for (auto& [key, steps] : replays_) work.replays[key.db][key.name] = std::move(steps);
   replays_.clear();
   replay_bytes_ = 0;
   for (size_t taken = 0; taken < max_keys && !queue_.empty(); ++taken) {
-    const auto [at, since_ns] = queue_.front();
+    const auto [at, since] = queue_.front();
     DbKey key = *at;
     stop_waiting(key);
     if (const auto rest = rests_.find(key); rest == rests_.end()) {
       work.copies[key.db].push_back(std::move(key.name));
-    } else if (!rest->second.changed_ns) {
-      rest->second.changed_ns = since_ns;
+    } else if (!rest->second.changed_at) {
+      rest->second.changed_at = since;
     }
   }
   return work;
 }
 
 size_t Backlog::keys() const {
-  const auto has_changed = [](const auto& each) { return each.second.changed_ns.has_value(); };
+  const auto has_changed = [](const auto& each) { return each.second.changed_at.has_value(); };
   return waiting_.size() + replays_.size() + std::ranges::count_if(rests_, has_changed);
 }
 
-std::optional<int64_t> Backlog::oldest_ns() const {
-  int64_t oldest = queue_.empty() ? INT64_MAX : queue_.front().second;
-  if (!replays_.empty()) oldest = std::min(oldest, first_replay_ns_);
+std::optional<MonoTime> Backlog::oldest_at() const {
+  MonoTime oldest = queue_.empty() ? MonoTime::max() : queue_.front().second;
+  if (!replays_.empty()) oldest = std::min(oldest, first_replay_at_);
   for (const auto& [key, rest] : rests_)
-    oldest = std::min(oldest, rest.changed_ns.value_or(oldest));
-  return oldest == INT64_MAX ? std::nullopt : std::optional(oldest);
+    oldest = std::min(oldest, rest.changed_at.value_or(oldest));
+  return oldest == MonoTime::max() ? std::nullopt : std::optional(oldest);
 }
 
 }  // namespace holdfast

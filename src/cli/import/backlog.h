@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "cli/import/name_set.h"
 
 namespace holdfast {
@@ -57,9 +58,9 @@ class Backlog {
   // A shorter value costs no more to copy than a command costs to replay.
   static constexpr size_t kMinInStepBytes = 256;
 
-  void add(DbKey key, int64_t now_ns);
+  void add(DbKey key, MonoTime now);
   // The change is this step, whose command ends at `offset` in the stream of the key's primary.
-  void add(DbKey key, Step step, uint64_t offset, int64_t now_ns);
+  void add(DbKey key, Step step, uint64_t offset, MonoTime now);
   // The key was written from a snapshot. With `in_step`, the commands that follow are replayed.
   void loaded(const DbKey& key, bool in_step);
   // Forgets the changes of a key, because it is copied by a read that was sent after they arrived.
@@ -68,15 +69,15 @@ class Backlog {
   void copied(const DbKey& key, const ReadOffsets& read);
   // All commands of this primary up to the offset have been added.
   void reached(size_t primary, uint64_t offset);
-  void rest(const DbKey& key, int64_t until_ns) { rests_[key].until_ns = until_ns; }
+  void rest(const DbKey& key, MonoTime until) { rests_[key].until = until; }
   void end_rests();
 
   // Removes all replays, and the keys that have waited longest.
-  Work take(size_t max_keys, int64_t now_ns);
+  Work take(size_t max_keys, MonoTime now);
 
   size_t keys() const;
   // When the oldest change was added, if there is one.
-  std::optional<int64_t> oldest_ns() const;
+  std::optional<MonoTime> oldest_at() const;
   // Nothing more should be added before the next take().
   bool full() const { return bytes_ + replay_bytes_ > kMaxBytes; }
 
@@ -85,10 +86,10 @@ class Backlog {
   static constexpr size_t kOverheadBytes = 96;  // of a key or word in memory
 
   struct Rest {
-    int64_t until_ns = 0;
-    std::optional<int64_t> changed_ns;
+    MonoTime until = {};
+    std::optional<MonoTime> changed_at;
   };
-  using Queue = std::list<std::pair<const DbKey*, int64_t>>;  // keys, and since when they wait
+  using Queue = std::list<std::pair<const DbKey*, MonoTime>>;  // keys, and since when they wait
 
   bool is_in_step(const DbKey& key) const {
     return in_step_.has(NameSet::hash_of(key.db, key.name));
@@ -101,7 +102,7 @@ class Backlog {
   NameSet in_step_;
   std::map<DbKey, ReadOffsets> ahead_;  // keys in step whose copies are ahead of the stream
   std::map<DbKey, std::vector<Step>> replays_;
-  int64_t first_replay_ns_ = 0;
+  MonoTime first_replay_at_;
   size_t bytes_ = 0, replay_bytes_ = 0;
 };
 

@@ -24,7 +24,7 @@ Status as_not_allowed(const Status& status) {
 Status ChangeFeed::replicate(const Address& primary) {
   if (const Status connected = client_.connect(primary); !connected.ok()) return connected;
   replicates_ = true;
-  heard_ns_ = drained_ns_ = RealClock().mono_ns();
+  heard_at_ = drained_at_ = RealClock().mono();
   // With "eof" the source need not write a file. Valkey sends its newer forms only to a replica
   // that names its version, which Redis refuses.
   Result<RespValue> answer = client_.ask({"REPLCONF", "capa", "eof", "capa", "field-expiry"});
@@ -47,7 +47,7 @@ Status ChangeFeed::replicate(const Address& primary) {
 
 Status ChangeFeed::subscribe(const Address& primary) {
   if (const Status connected = client_.connect(primary); !connected.ok()) return connected;
-  heard_ns_ = drained_ns_ = RealClock().mono_ns();
+  heard_at_ = drained_at_ = RealClock().mono();
   const Result<RespValue> answer = client_.ask({"PSUBSCRIBE", std::string(kEventChannels)});
   return answer.ok() ? as_not_allowed(answer.value().status()) : answer.status();
 }
@@ -68,9 +68,9 @@ Status ChangeFeed::receive(int wait_ms) {
     buffer_ += part.value();
   }
   received_bytes_ += buffer_.size() - before;
-  const int64_t now_ns = RealClock().mono_ns();
-  if (buffer_.size() > before) heard_ns_ = now_ns;
-  if (now_ns - heard_ns_ < kSilenceS * kNsPerSecond) return {};
+  const MonoTime now = RealClock().mono();
+  if (buffer_.size() > before) heard_at_ = now;
+  if (now - heard_at_ < kSilenceS * 1s) return {};
   return Status::unavailable("it has been silent for " + std::to_string(kSilenceS) + " s");
 }
 
@@ -136,7 +136,7 @@ Status ChangeFeed::read_changes(const TakeChange& take) {
     if (received_bytes_ > before) continue;
     const uint64_t reached = replicates_ ? offset() : pongs_;
     while (!expected_.empty() && expected_.front().position <= reached) expected_.pop_front();
-    drained_ns_ = expected_.empty() ? RealClock().mono_ns() : expected_.front().since_ns;
+    drained_at_ = expected_.empty() ? RealClock().mono() : expected_.front().since;
     break;
   }
   return {};
@@ -146,7 +146,7 @@ void ChangeFeed::expect(uint64_t position) {
   if (!expected_.empty() && expected_.back().position >= position) {
     expected_.back().position = position;
   } else {
-    expected_.push_back({position, RealClock().mono_ns()});
+    expected_.push_back({position, RealClock().mono()});
   }
 }
 

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "cli/import/changes.h"
 #include "resp/protocol/parser.h"
 #include "resp/protocol/resp_client.h"
@@ -48,7 +49,7 @@ class ChangeFeed {
   uint64_t received_bytes() const { return received_bytes_; }
   const std::string& stream_id() const { return sync_.master_id(); }
   // All changes that had arrived or were expected before this time have been given.
-  int64_t drained_ns() const { return drained_ns_; }
+  MonoTime drained_at() const { return drained_at_; }
 
  private:
   using Stage = SyncReader::Stage;
@@ -65,12 +66,12 @@ class ChangeFeed {
   RequestParser parser_;  // Events are arrays of strings, as commands are.
   int db_ = 0;
   uint64_t received_bytes_ = 0, command_bytes_ = 0;
-  int64_t heard_ns_ = 0, drained_ns_ = 0;
+  MonoTime heard_at_, drained_at_;
   // A silent connection may only be slow, so the feed is behind until it reaches these positions.
   // Events have no offsets, and the answers to PING are counted in their place.
   struct Expected {
     uint64_t position = 0;
-    int64_t since_ns = 0;
+    MonoTime since = {};
   };
   std::deque<Expected> expected_;
   uint64_t pings_ = 0, pongs_ = 0;

@@ -72,9 +72,7 @@ class Import {
   Status run();
   const ImportReport& report() const { return report_; }
   const std::string& path() const { return path_; }
-  double seconds() const {
-    return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
-  }
+  double seconds() const { return to_seconds(clock_.mono() - begun_at_); }
 
  private:
   Status take_files();
@@ -109,7 +107,7 @@ class Import {
   std::string path_;  // that is being read
   BulkSender sender_;
   mutable RealClock clock_;
-  const int64_t begun_ns_ = clock_.mono_ns();
+  const MonoTime begun_at_ = clock_.mono();
   ProgressLine progress_;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened_{nullptr, std::fclose};
   int fd_ = STDIN_FILENO;

@@ -27,6 +27,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "cli/import/backlog.h"
 #include "cli/import/bulk_sender.h"
 #include "cli/import/first_writes.h"
@@ -197,7 +198,7 @@ class ImportTarget {
   Status gap_;
   std::unordered_map<uint64_t, OwnWrites> own_writes_;  // by the hash of the name
   uint32_t round_ = 0;                                  // A round lasts at least a second.
-  int64_t round_ns_ = 0;
+  MonoTime round_at_;
   std::string info_;  // of this round, once it was needed
   std::set<int> own_databases_{databases_.at_target(databases_.first())};  // as the target counts
   bool has_timed_fields_ = false;  // Hashes may lose fields, which the target does not count.

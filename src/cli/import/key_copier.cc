@@ -145,7 +145,7 @@ Status KeyCopier::copy_whole(int db, std::span<const std::string> keys) {
 
 Status KeyCopier::copy_large(const DbKey& key, uint64_t bytes, bool whole_stream) {
   RealClock clock;
-  const int64_t begun_ns = clock.mono_ns();
+  const MonoTime begun_at = clock.mono();
   const auto type = read(key.db, std::vector<Words>{{"TYPE", key.name}});
   if (!type.ok()) return type.status();
   const bool goes_whole = type.value().front().text == "stream"
@@ -154,7 +154,7 @@ Status KeyCopier::copy_large(const DbKey& key, uint64_t bytes, bool whole_stream
   const Result<bool> copied = goes_whole ? false : copy_in_pieces(key);
   if (!copied.ok()) return copied.status();
   const Status status = copied.value() ? Status() : copy_whole(key.db, {&key.name, 1});
-  backlog_.rest(key, clock.mono_ns() + kRestFactor * (clock.mono_ns() - begun_ns));
+  backlog_.rest(key, clock.mono() + kRestFactor * (clock.mono() - begun_at));
   return status;
 }
 

@@ -121,7 +121,7 @@ Result<std::set<std::string>> KeyCopier::replay(int db, Backlog::Replays& replay
   for (std::string& key : keys) {
     const auto replay = chosen.find(key);
     if (replay != chosen.end() && replay->second.is_done()) continue;
-    backlog_.add({db, std::move(key)}, RealClock().mono_ns());
+    backlog_.add({db, std::move(key)}, RealClock().mono());
   }
   return large;
 }

@@ -119,7 +119,7 @@ class LiveImport {
   int broken_attempts_ = 0;
   bool told_of_events_ = false;
   std::vector<std::string> told_missing_;
-  int64_t defined_ns_ = 0, logged_ns_ = clock_.mono_ns();
+  MonoTime defined_at_ = {}, logged_at_ = clock_.mono();
 };
 
 ExitCode LiveImport::run() {
@@ -393,11 +393,9 @@ Result<Mirror::Comparison> LiveImport::finish() {
 Status LiveImport::wait_until_settled(Wait& wait) {
   tell_line("waiting until nothing is written to the source");
   for (bool in_upheaval = false;;) {
-    const int64_t begun_ns = clock_.mono_ns();
-    const Status kept_up = keep_up_until([&] {
-      return (mirror_->is_quiet() && !in_upheaval) ||
-             clock_.mono_ns() - begun_ns > 2 * kNsPerSecond;
-    });
+    const MonoTime begun_at = clock_.mono();
+    const Status kept_up = keep_up_until(
+        [&] { return (mirror_->is_quiet() && !in_upheaval) || clock_.mono() - begun_at > 2s; });
     if (!kept_up.ok()) return kept_up;
     Result<std::string> reason = mirror_->progress();
     if (mirror_->is_quiet()) {
@@ -405,7 +403,7 @@ Status LiveImport::wait_until_settled(Wait& wait) {
       // A failover may have ended since the primaries were last checked.
       if (reason.ok() && reason.value().empty()) return source_.check_primaries();
       in_upheaval = true;
-    } else if (mirror_->changes().written_ns() > begun_ns) {
+    } else if (mirror_->changes().written_at() > begun_at) {
       reason = describe_writes();
     }
     if (!reason.ok()) return reason.status();
@@ -425,11 +423,11 @@ Result<std::string> LiveImport::describe_writes() {
 }
 
 Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
-  constexpr int64_t kDefineEveryNs = 5 * kNsPerSecond;
+  constexpr Duration kDefineEvery = 5s;
   Status status;
   do {
     status = mirror_->keep_up(!options_.follow || finish_.has_come());
-    if (status.ok() && clock_.mono_ns() - defined_ns_ > kDefineEveryNs) {
+    if (status.ok() && clock_.mono() - defined_at_ > kDefineEvery) {
       status = check_claim();
       if (status.ok()) status = save_positions();
       if (status.ok()) status = update_definitions();
@@ -439,7 +437,7 @@ Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
 }
 
 Status LiveImport::update_definitions(bool keys_are_in) {
-  defined_ns_ = clock_.mono_ns();
+  defined_at_ = clock_.mono();
   if (const Status done = definitions_.update(source_, keys_are_in); !done.ok()) return done;
   for (const std::string& line : definitions_.missing()) {
     if (std::ranges::count(told_missing_, line) == 0) tell_line("left out " + line);
@@ -449,7 +447,7 @@ Status LiveImport::update_definitions(bool keys_are_in) {
 }
 
 void LiveImport::each_second() {
-  constexpr int64_t kLogEveryNs = 10 * kNsPerSecond;
+  constexpr Duration kLogEvery = 10s;
   retry_.extend();
   (void)finish_.has_come();
   const Address* mute = mirror_->changes().mute();
@@ -459,8 +457,8 @@ void LiveImport::each_second() {
   }
   told_of_events_ = mute != nullptr;
   if (::isatty(STDERR_FILENO) != 0) return ProgressLine::show(mirror_->progress());
-  if (clock_.mono_ns() - logged_ns_ < kLogEveryNs) return;
-  logged_ns_ = clock_.mono_ns();
+  if (clock_.mono() - logged_at_ < kLogEvery) return;
+  logged_at_ = clock_.mono();
   tell_line(mirror_->progress());
 }
 

@@ -31,19 +31,19 @@ Mirror::Mirror(SourceNodes& source, ImportTarget& target, Terms terms)
 // Does what cannot wait for the end of a long copy, and keeps to the rate. No command on keys goes
 // to the target here.
 Status Mirror::attend(uint64_t bytes_read) {
-  constexpr int64_t kBurstNs = 100 * kNsPerMs;
+  constexpr Duration kBurstTime = 100ms;
   if (terms_.bytes_per_second != 0 && !hurries_) {
-    paid_until_ns_ = std::max(paid_until_ns_, clock_.mono_ns() - kBurstNs) +
-                     static_cast<int64_t>(bytes_read * kNsPerSecond / terms_.bytes_per_second);
+    paid_until_ = std::max(paid_until_, clock_.mono() - kBurstTime) +
+                  Duration(bytes_read * std::nano::den / terms_.bytes_per_second);
   }
   while (true) {
     if (const Status read = changes_.read(); !read.ok()) return read;
-    if (clock_.mono_ns() - checked_ns_ >= kNsPerSecond) {
-      checked_ns_ = clock_.mono_ns();
+    if (clock_.mono() - checked_at_ >= 1s) {
+      checked_at_ = clock_.mono();
       if (const Status checked = changes_.check(); !checked.ok()) return checked;
       terms_.each_second();
     }
-    if (hurries_ || clock_.mono_ns() >= paid_until_ns_) return {};
+    if (hurries_ || clock_.mono() >= paid_until_) return {};
     pause_ms(kIdleMs);
   }
 }
@@ -150,7 +150,7 @@ Status Mirror::load_item(RdbFile& file, RdbFile::Found found) {
   }
   if (!taken.ok()) return taken.status();
   in_pieces_ = taken.value() && found != Found::kLastPiece;
-  if (!taken.value()) backlog_.add(key, clock_.mono_ns());
+  if (!taken.value()) backlog_.add(key, clock_.mono());
   if (taken.value() && found == Found::kLastPiece) backlog_.loaded(key, true);
   return {};
 }
@@ -204,7 +204,7 @@ Status Mirror::scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept) {
       if (!exists && kept->size() < kMaxDifferent) kept->insert({db, key});
     }
     // Before keys are deleted, a check must show that the same primaries have answered.
-    if (!surplus.empty()) checked_ns_ = 0;
+    if (!surplus.empty()) checked_at_ = {};
     status = attend(keys.size() * kBytesOfElement);
     return status.ok() ? take(db, surplus) : status;
   });
@@ -214,7 +214,7 @@ Status Mirror::scan_surplus(const TakeKeysOf& take, std::set<DbKey>* kept) {
 
 Status Mirror::copy_changes() {
   HF_ASSERT(!in_pieces_);
-  Backlog::Work work = backlog_.take(kCopiedAtOnce, clock_.mono_ns());
+  Backlog::Work work = backlog_.take(kCopiedAtOnce, clock_.mono());
   Status status = target_.flush();  // An older write of a key must not overtake the new one.
   for (auto& [db, replays] : work.replays) {
     const auto large = status.ok() ? copier_.replay(db, replays) : status;
@@ -238,13 +238,13 @@ Status Mirror::copy_changes() {
 
 Status Mirror::keep_up(bool writers_wait) {
   const uint64_t before = copied_changes_;
-  hurries_ = writers_wait && clock_.mono_ns() - changes_.written_ns() > kNsPerSecond;
+  hurries_ = writers_wait && clock_.mono() - changes_.written_at() > 1s;
   if (hurries_) backlog_.end_rests();
   Status status = attend(0);
   if (status.ok()) status = copy_changes();
   if (status.ok() && !writers_wait) status = confirm_changed();
   // While the import is far behind, most doubts end with a change that is still waiting.
-  if (status.ok() && lag_ns() < kNsPerSecond && clock_.mono_ns() - judged_ns_ >= kNsPerSecond) {
+  if (status.ok() && lag() < 1s && clock_.mono() - judged_at_ >= 1s) {
     status = judge_doubts();
   }
   // Changes gather meanwhile, so that a busy key is not read once for each.
@@ -252,14 +252,14 @@ Status Mirror::keep_up(bool writers_wait) {
   return status;
 }
 
-int64_t Mirror::lag_ns() const {
-  return clock_.mono_ns() -
-         std::min(changes_.drained_ns(), backlog_.oldest_ns().value_or(INT64_MAX));
+Duration Mirror::lag() const {
+  return clock_.mono() -
+         std::min(changes_.drained_at(), backlog_.oldest_at().value_or(MonoTime::max()));
 }
 
 bool Mirror::is_quiet() const {
-  const int64_t since_ns = changes_.written_ns() + kNsPerSecond / 2;
-  return std::min(checked_ns_, clock_.mono_ns() - lag_ns()) > since_ns;
+  const MonoTime since = changes_.written_at() + 500ms;
+  return std::min(checked_at_, clock_.mono() - lag()) > since;
 }
 
 std::string Mirror::progress() const {
@@ -270,8 +270,7 @@ std::string Mirror::progress() const {
   }
   if (changes_.mute() != nullptr) return "not following: no keyspace events arrive";
   return fmt::format("following: {:.1f} s behind, {} keys waiting, {} changes copied",
-                     static_cast<double>(lag_ns()) / kNsPerSecond, backlog_.keys(),
-                     copied_changes_);
+                     to_seconds(lag()), backlog_.keys(), copied_changes_);
 }
 
 }  // namespace holdfast

@@ -64,7 +64,7 @@ class Mirror {
   Result<Comparison> compare_last();
 
   // By how much the target is behind, as far as the source tells of its changes.
-  int64_t lag_ns() const;
+  Duration lag() const;
   // No client has written for a while, and all changes are copied.
   bool is_quiet() const;
   const SourceChanges& changes() const { return changes_; }
@@ -89,7 +89,7 @@ class Mirror {
   Status confirm_changed();
   Status doubt_eventless(int db, const Keys& keys);
   Status judge_doubts();
-  Status drain_feeds(std::optional<int64_t> written_ns);
+  Status drain_feeds(std::optional<MonoTime> written_at);
   Result<bool> may_compare_less(uint64_t evicted, uint64_t* keys);
   Result<std::vector<ValueComparison::Difference>> find_differences(int db, const Keys& keys);
   Status compare_and_mend(int db, Keys keys, Comparison* result);
@@ -115,8 +115,8 @@ class Mirror {
   uint64_t copied_changes_ = 0;
   bool hurries_ = false;    // Writers have stopped and wait, so the source's load does not matter.
   bool in_pieces_ = false;  // The target has only a part of the snapshot's current key.
-  int64_t paid_until_ns_ = 0;  // The limit of the rate allows the next read then.
-  int64_t checked_ns_ = 0, judged_ns_ = 0;
+  MonoTime paid_until_;     // The limit of the rate allows the next read then.
+  MonoTime checked_at_, judged_at_;
 };
 
 }  // namespace holdfast

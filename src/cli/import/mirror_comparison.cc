@@ -148,22 +148,22 @@ Status Mirror::doubt_eventless(int db, const Keys& keys) {
 // --- when they have stopped ---
 
 // Reads the source's counters, and copies all that it has changed until then, however late the
-// feeds bring it. With `written_ns`, it ends early if a client has written since then.
-Status Mirror::drain_feeds(std::optional<int64_t> written_ns) {
+// feeds bring it. With `written_at`, it ends early if a client has written since then.
+Status Mirror::drain_feeds(std::optional<MonoTime> written_at) {
   Wait wait("the last changes of the source",
             {.seconds = terms_.timeout_s, .min_pause_ms = 1, .max_pause_ms = 10});
-  checked_ns_ = 0;
+  checked_at_ = {};
   Status status = attend(0);
-  const int64_t asked_ns = clock_.mono_ns();
+  const MonoTime asked_at = clock_.mono();
   const auto goes_on = [&] {
-    return status.ok() && (!written_ns || changes_.written_ns() == *written_ns);
+    return status.ok() && (!written_at || changes_.written_at() == *written_at);
   };
-  while (goes_on() && changes_.drained_ns() <= asked_ns) {
+  while (goes_on() && changes_.drained_at() <= asked_at) {
     const Status waited = wait.pause_after(Status::unavailable("they are still on their way"));
     status = waited.ok() ? catch_up(0) : Status::invalid(waited.message());
   }
-  const int64_t heard_ns = clock_.mono_ns();
-  while (goes_on() && backlog_.oldest_ns().value_or(heard_ns) < heard_ns) {
+  const MonoTime heard_at = clock_.mono();
+  while (goes_on() && backlog_.oldest_at().value_or(heard_at) < heard_at) {
     backlog_.end_rests();
     status = copy_changes();
   }
@@ -174,7 +174,7 @@ Status Mirror::drain_feeds(std::optional<int64_t> written_ns) {
 // or deleted there, and many of those that lacked an event. The source may have more keys that
 // expire, because it counts them until it has deleted them.
 Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
-  Status checked = drain_feeds(changes_.written_ns());
+  Status checked = drain_feeds(changes_.written_at());
   if (checked.ok()) checked = judge_doubts();
   const Result<KeyTotals> counted = checked.ok() ? target_.count_totals() : checked;
   const Result<KeyTotals> imported = counted.ok() ? changes_.count_imported() : counted;
@@ -188,9 +188,9 @@ Result<bool> Mirror::may_compare_less(uint64_t evicted, uint64_t* keys) {
 
 Result<Mirror::Comparison> Mirror::compare_last() {
   Comparison result;
-  const int64_t written_ns = changes_.written_ns();
+  const MonoTime written_at = changes_.written_at();
   const auto must_end = [&] {
-    result.outdated = changes_.written_ns() != written_ns;
+    result.outdated = changes_.written_at() != written_at;
     return result.outdated || result.different.size() >= kMaxDifferent;
   };
   // kExists ends a scan early, without an error.
@@ -224,7 +224,7 @@ Result<Mirror::Comparison> Mirror::compare_last() {
   if (status.ok()) status = target_.flush();
   if (status.ok()) status = copier_.copy_read_counts();
   // The counters must be read after the last key.
-  if (status.ok() || status.code() == Code::kExists) status = drain_feeds(written_ns);
+  if (status.ok() || status.code() == Code::kExists) status = drain_feeds(written_at);
   const Result<uint64_t> evicted = status.ok() ? target_.count_evicted() : status;
   if (!evicted.ok()) return evicted.status();
   if (evicted.value() < evicted_before.value()) {
@@ -273,7 +273,7 @@ Status Mirror::compare_and_mend(int db, Keys keys, Comparison* result) {
 // time there. So if it lasts and differs, and no change of it arrives, a client has written it.
 Status Mirror::judge_doubts() {
   constexpr int64_t kForEver = -1, kClockErrorMs = 60'000;
-  judged_ns_ = clock_.mono_ns();
+  judged_at_ = clock_.mono();
   const auto doubts = target_.take_doubts();
   if (!doubts.ok()) return doubts.status();
   if (const Status gap = target_.take_gap(); !gap.ok() && unconfirmed_) {
@@ -306,9 +306,9 @@ Status Mirror::judge_doubts() {
 // Keys expire even when no client writes. If their changes waited for the end of a comparison, the
 // source would close the feed.
 Status Mirror::catch_up(uint64_t bytes_read) {
-  constexpr int64_t kMaxLagNs = 100 * kNsPerMs;
+  constexpr Duration kMaxLag = 100ms;
   Status status = attend(bytes_read);
-  if (lag_ns() < kMaxLagNs) return status;
+  if (lag() < kMaxLag) return status;
   for (bool more = true; status.ok() && more;) {
     const uint64_t before = copied_changes_;
     status = copy_changes();

@@ -61,7 +61,7 @@ SourceChanges::SourceChanges(SourceNodes& source, DatabaseChoice databases,
       excluded_(std::move(excluded)),
       backlog_(backlog),
       watched_(source.primaries().size()),
-      written_ns_(RealClock().mono_ns()) {}
+      written_at_(RealClock().mono()) {}
 
 Status SourceChanges::at(size_t primary, const Status& status) const {
   return with_context(source_.primaries()[primary]->address.to_string(), status);
@@ -103,9 +103,9 @@ Status SourceChanges::subscribe(size_t primary) {
 
 Status SourceChanges::read() {
   // The feed that is furthest behind goes first, or a busy one could keep the backlog to itself.
-  std::multimap<int64_t, size_t> by_age;
+  std::multimap<MonoTime, size_t> by_age;
   for (size_t i = 0; i < watched_.size(); ++i) {
-    if (watched_[i].feed != nullptr) by_age.emplace(watched_[i].feed->drained_ns(), i);
+    if (watched_[i].feed != nullptr) by_age.emplace(watched_[i].feed->drained_at(), i);
   }
   for (const auto& each : by_age) {
     if (backlog_.full()) break;
@@ -135,7 +135,7 @@ Status SourceChanges::take(size_t primary, Change change, std::span<const std::s
   }
   std::vector<Backlog::Step> steps;
   if (replicates) steps = Change::steps_of(words, ++commands_);
-  const int64_t now_ns = RealClock().mono_ns();
+  const MonoTime now = RealClock().mono();
   for (size_t i = 0; i < change.keys.size(); ++i) {
     DbKey& key = change.keys[i];
     if (!admit(key.db, key.name)) {
@@ -150,9 +150,9 @@ Status SourceChanges::take(size_t primary, Change change, std::span<const std::s
     }
     // While a key moves, two primaries tell of it, and their streams have no common order.
     if (i < steps.size() && &source_.owner_of(key.name) == source_.primaries()[primary]) {
-      backlog_.add(std::move(key), std::move(steps[i]), watched.feed->offset(), now_ns);
+      backlog_.add(std::move(key), std::move(steps[i]), watched.feed->offset(), now);
     } else {
-      backlog_.add(std::move(key), now_ns);
+      backlog_.add(std::move(key), now);
     }
   }
   return {};
@@ -250,7 +250,7 @@ void SourceChanges::check_writes(Watched& watched, const std::string& info, bool
   if (differs && deleted && none_expired) note_write(*deleted);
   const bool is_named = std::exchange(watched.named_write, false);
   const bool is_masked = watched.is_told() ? watched.masked_checks > 0 : !excluded_.empty();
-  if (differs && (is_named || !is_masked)) written_ns_ = RealClock().mono_ns();
+  if (differs && (is_named || !is_masked)) written_at_ = RealClock().mono();
   if (differs && is_masked) watched.was_masked = true;
   if (watched.masked_checks > 0) --watched.masked_checks;
   const bool has_events = watched.feed != nullptr && !watched.feed->replicates();
@@ -306,19 +306,19 @@ bool SourceChanges::may_hide_writes() const {
 
 void SourceChanges::note_write(const DbKey& key) {
   constexpr size_t kShownWrites = 5;
-  constexpr int64_t kRecentNs = 5 * kNsPerSecond;
-  written_ns_ = RealClock().mono_ns();
+  constexpr Duration kRecentTime = 5s;
+  written_at_ = RealClock().mono();
   std::erase_if(written_keys_, [&](const auto& each) {
-    return each.first == key || each.second < written_ns_ - kRecentNs;
+    return each.first == key || each.second < written_at_ - kRecentTime;
   });
   if (written_keys_.size() == kShownWrites) written_keys_.pop_front();
-  written_keys_.emplace_back(key, written_ns_);
+  written_keys_.emplace_back(key, written_at_);
 }
 
 std::string SourceChanges::describe_writes() const {
   if (written_keys_.empty()) return "the source names none";
   std::set<std::string> names;
-  for (const auto& [key, at_ns] : written_keys_) {
+  for (const auto& [key, at] : written_keys_) {
     names.insert(fmt::format("db{} {}", key.db, quoted(key.name, kQuotedBytes)));
   }
   return fmt::format("{}", fmt::join(names, ", "));
@@ -359,12 +359,12 @@ Result<KeyTotals> SourceChanges::count_imported() {
   return sum;
 }
 
-int64_t SourceChanges::drained_ns() const {
-  int64_t oldest_ns = RealClock().mono_ns();
+MonoTime SourceChanges::drained_at() const {
+  MonoTime oldest_at = RealClock().mono();
   for (const Watched& watched : watched_) {
-    if (watched.feed != nullptr) oldest_ns = std::min(oldest_ns, watched.feed->drained_ns());
+    if (watched.feed != nullptr) oldest_at = std::min(oldest_at, watched.feed->drained_at());
   }
-  return oldest_ns;
+  return oldest_at;
 }
 
 const Address* SourceChanges::mute() const {

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "cli/import/backlog.h"
 #include "cli/import/change_feed.h"
 #include "cli/import/import_target.h"
@@ -52,7 +53,7 @@ class SourceChanges {
   // Like totals(), but without the excluded keys, if those are few.
   Result<KeyTotals> count_imported();
   // When a client's write to an imported key was last noticed.
-  int64_t written_ns() const { return written_ns_; }
+  MonoTime written_at() const { return written_at_; }
   // Whether writes to some primary would go unnoticed, for lack of both a counter and a feed.
   bool may_miss_writes() const;
   // Whether writes to keys that are left out may hide others from the counter of a scanned primary.
@@ -65,7 +66,7 @@ class SourceChanges {
   // Whether each primary has a feed, and none is known to have changed a key without naming it.
   bool hears_all() const;
   // The backlog has got all changes that had arrived, or that a check had seen, before this time.
-  int64_t drained_ns() const;
+  MonoTime drained_at() const;
   // A primary that is written to but sends no events; null if there is none.
   const Address* mute() const;
 
@@ -105,11 +106,11 @@ class SourceChanges {
   const std::vector<std::string> excluded_;
   Backlog& backlog_;
   std::set<int> seen_databases_;
-  std::set<DbKey> excluded_keys_;                       // the first that were met
-  std::deque<std::pair<DbKey, int64_t>> written_keys_;  // the last few, with their times
+  std::set<DbKey> excluded_keys_;                        // the first that were met
+  std::deque<std::pair<DbKey, MonoTime>> written_keys_;  // the last few, with their times
   uint64_t commands_ = 0;
   std::vector<Watched> watched_;  // in the order of the source's primaries
-  int64_t written_ns_;
+  MonoTime written_at_;
   bool may_have_missed_ = false;  // Some command may have changed keys that nothing has named.
 };
 

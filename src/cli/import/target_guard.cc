@@ -114,13 +114,13 @@ void ImportTarget::read_watch(bool all) {
 Status ImportTarget::look_for_others(bool all) {
   constexpr uint32_t kRememberedRounds = 2;
   if (!watch_) return {};
-  const int64_t now_ns = RealClock().mono_ns();
-  const bool ends_round = now_ns - round_ns_ >= kNsPerSecond;
+  const MonoTime now = RealClock().mono();
+  const bool ends_round = now - round_at_ >= 1s;
   read_watch(false);  // What has arrived counts even if the connection is lost by now.
   if (all || ends_round) read_watch(true);
   const Status judged = named_.empty() ? Status() : judge_named();
   if (!judged.ok() || !ends_round) return judged;
-  round_ns_ = now_ns;
+  round_at_ = now;
   ++round_;
   info_.clear();
   std::erase_if(own_writes_, [this](const auto& each) {

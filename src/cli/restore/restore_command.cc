@@ -266,7 +266,7 @@ Result<ExitCode> Restore::copy(const BackupPart& part, const ScratchServer& scra
                                RestoreTarget& target) {
   const auto keys = replayed_[&part].keys;
   tell_step(fmt::format("copying {} key{}", keys, keys == 1 ? "" : "s"), &part);
-  const int64_t begun_ns = RealClock().mono_ns();
+  const MonoTime begun_at = RealClock().mono();
   ImportCommand import;
   import.path = scratch.directory() + kReplayed;
   import.live.timeout = command_.timeout_s;
@@ -295,7 +295,7 @@ Result<ExitCode> Restore::copy(const BackupPart& part, const ScratchServer& scra
   restored_keys_ += place.confirmed;
   if (!copied.ok()) return copied;
   if (!is_export() || report.left_something_out()) {
-    report.print(false, static_cast<double>(RealClock().mono_ns() - begun_ns) / kNsPerSecond);
+    report.print(false, to_seconds(RealClock().mono() - begun_at));
   }
   return report.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
 }

@@ -210,7 +210,7 @@ void Rotation::update_folders() const {
 
 Status Rotation::confirm(const std::function<std::string(const Surveyed&)>& flaw, bool closes) {
   // A gateway without cluster.secret loses its connections to the nodes too, and must come back.
-  const int64_t patience_ns = RealClock().mono_ns() + 5 * kNsPerSecond;
+  const MonoTime deadline = RealClock().mono() + 5s;
   std::set<std::string> before;
   for (const Surveyed& process : survey_.processes) before.insert(process.name);
   return Wait("all processes to have the change", {}).until([&]() -> Status {
@@ -227,7 +227,7 @@ Status Rotation::confirm(const std::function<std::string(const Surveyed&)>& flaw
     if (closes && !survey_.open.empty()) {
       return Status::unavailable(use_text(survey_.open.front()) + " is still connected");
     }
-    if (!missing.empty() && RealClock().mono_ns() < patience_ns) {
+    if (!missing.empty() && RealClock().mono() < deadline) {
       return Status::unavailable(*missing.begin() + " does not answer");
     }
     survey_.down.insert(survey_.down.end(), missing.begin(), missing.end());

@@ -50,7 +50,7 @@ void Checkpointer::finish(ShardId shard, std::optional<CheckpointMeta> meta, Don
 // After a failure all of them are refused.
 void Checkpointer::finish_next() {
   while (!to_finish_.empty() && (!finishing_ || !files_.failure.ok())) {
-    const Task next = std::move(to_finish_.front());
+    Task next = std::move(to_finish_.front());
     to_finish_.pop_front();
     next();
   }

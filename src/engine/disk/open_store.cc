@@ -110,9 +110,9 @@ void OpenStore::finish() {
 // Somebody may remove or move the files of a running server, to which nothing fails then. Where it
 // is alone it goes on, for what it has can still be read and saved; else others have it all.
 void OpenStore::look_around() {
-  constexpr int64_t kLookMs = 1000;
+  constexpr Duration kLookInterval = 1s;
   constexpr uint64_t kIdleBytes = 1 << 20;
-  timer_ = files.reactor.run_after(kLookMs, [this] { look_around(); });
+  timer_ = files.reactor.run_after(kLookInterval, [this] { look_around(); });
   // Consumers of a queue log little, and cleaning would move the pages that they are about to free.
   const uint64_t bytes = appender.appended_bytes() + records.fetched_bytes();
   idle_ = bytes - std::exchange(seen_bytes_, bytes) < kIdleBytes;

@@ -45,7 +45,7 @@ class OpenStore final : public EngineMonitor {
   bool wants_checkpoint(ShardId shard) const;
   DeviceState device() const {
     const bool full = space.out_of_space();
-    return {files.last_write_ns, full, full && space.waits_for_space(), removed_};
+    return {files.last_write_at, full, full && space.waits_for_space(), removed_};
   }
   EngineStats stats() const;
 

@@ -78,14 +78,14 @@ Status start_writing(OpenStore& store, const WalPosition& next) {
   if (!data.ok()) return data.status();
   Clock& clock = files.reactor.clock();
   files.wal_writer =
-      std::make_unique<TimedWriter>(std::move(wal.value()), clock, &files.last_write_ns);
+      std::make_unique<TimedWriter>(std::move(wal.value()), clock, &files.last_write_at);
   const WalIdentity identity{files.uuid, store.superblocks.newest().wal_blocks};
   // While the log is full, only the checkpoint's writes show that the device works. So they are no
   // longer than the log's own.
   uint64_t piece_blocks = std::min(Wal::kBatchBytes / kBlock, identity.ring_blocks / 16);
   if (mutant(Mutant::kAdmitAll)) piece_blocks = Wal::kBatchBytes / kBlock;
   files.data_writer = std::make_unique<TimedWriter>(std::move(data.value()), clock,
-                                                    &files.last_write_ns, piece_blocks);
+                                                    &files.last_write_at, piece_blocks);
   const uint64_t generation = store.hard_states.states().generation;
   store.data.start(generation);
   store.space.owes(store.logs.bytes());

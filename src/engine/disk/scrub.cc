@@ -48,7 +48,7 @@ void Scrub::start(uint64_t bytes_per_second, bool requested) {
   large_.reset();
   damaged_.clear();
   if (requested) log_info("scrub started", {{"segments", report_.segments}});
-  timer_ = files_.reactor.run_after(1, [this] { (this->*phase_)(); });
+  timer_ = files_.reactor.run_after(1ms, [this] { (this->*phase_)(); });
 }
 
 void Scrub::stop() {
@@ -65,7 +65,7 @@ void Scrub::rest() {
   constexpr uint64_t kAverageBytesPerMs = 1024;
   const bool is_damaged = report_.known_damage() + report_.damaged_metadata > 0;
   const auto rest_ms = static_cast<int64_t>(is_damaged ? 0 : report_.bytes / kAverageBytesPerMs);
-  timer_ = files_.reactor.run_after(std::max(kMinRestMs, rest_ms), [this] {
+  timer_ = files_.reactor.run_after(from_ms(std::max(kMinRestMs, rest_ms)), [this] {
     timer_ = 0;
     start(kGentleBytesPerSecond, false);
   });
@@ -75,7 +75,8 @@ void Scrub::rest() {
 void Scrub::go_on(uint64_t bytes) {
   report_.bytes += bytes;
   const auto pause_ms = static_cast<int64_t>(bytes * 1000 / report_.bytes_per_second);
-  timer_ = files_.reactor.run_after(std::max<int64_t>(1, pause_ms), [this] { (this->*phase_)(); });
+  timer_ = files_.reactor.run_after(from_ms(std::max<int64_t>(1, pause_ms)),
+                                    [this] { (this->*phase_)(); });
 }
 
 // What it reads is checked if the segment is there then; after that the next step follows.

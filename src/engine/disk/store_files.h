@@ -43,7 +43,7 @@ struct StoreFiles {
   const std::string directory;
   const StoreUuid uuid;
   std::unique_ptr<File> wal, data;
-  int64_t last_write_ns = 0;
+  BootTime last_write_at = {};
   std::unique_ptr<BlockWriter> wal_writer = {}, data_writer = {};  // null during recovery
   Status failure = {};
 };

@@ -119,14 +119,14 @@ bool Wal::gathers() {
     gather_misses_ = 0;
     return false;
   }
-  const int64_t left_ns = gather_until_ns_ - reactor_.clock().mono_ns();
-  if (left_ns <= 0) {
+  const Duration time_left = gather_until_ - reactor_.clock().mono();
+  if (time_left <= 0s) {
     gather_misses_ = std::min(gather_misses_ + 1, kMostMisses);
     gather_pause_ = 1U << gather_misses_;
     return false;
   }
   if (gather_timer_ == 0) {
-    gather_timer_ = reactor_.run_after_us(left_ns / 1000 + 1, [this] {
+    gather_timer_ = reactor_.run_after(time_left, [this] {
       gather_timer_ = 0;
       issue();
     });
@@ -183,7 +183,7 @@ void Wal::write(WalStream stream, Batch batch) {
   const uint64_t block = next_.block;
   AlignedBuffer blocks = stream.finish();
   batch.end = block + blocks.size() / kBlock;
-  batch.issued_ns = reactor_.clock().mono_ns();
+  batch.issued_at = reactor_.clock().mono();
   next_.block = batch.end;
   in_flight_.push_back(std::move(batch));
   const uint64_t ring_end = (block / identity_.ring_blocks + 1) * identity_.ring_blocks;
@@ -252,7 +252,7 @@ void Wal::complete() {
     answered += batch.entries;
     if (gather_pause_ > 0) --gather_pause_;
     ++stats_.flushes;
-    stats_.flush_ns_last = static_cast<uint64_t>(reactor_.clock().mono_ns() - batch.issued_ns);
+    stats_.flush_ns_last = static_cast<uint64_t>((reactor_.clock().mono() - batch.issued_at) / 1ns);
     stats_.flush_ns_max = std::max(stats_.flush_ns_max, stats_.flush_ns_last);
     for (const Placed& record : batch.records) {
       if (record.done) record.done({}, record.at);
@@ -260,7 +260,7 @@ void Wal::complete() {
   }
   if (answered == 0) return;
   expected_entries_ = answered + pending_entries_;
-  gather_until_ns_ = reactor_.clock().mono_ns() + kGatherUs * 1000;
+  gather_until_ = reactor_.clock().mono() + kGatherUs * 1us;
 }
 
 // W4. What is in flight may or may not reach the medium: its outcome is unknown.
@@ -282,7 +282,7 @@ void Wal::fail(const Status& status) {
 
 void Wal::arm_witness() {
   if (witness_timer_ != 0 || !idle() || witnessed_block_ == durable_block_) return;
-  witness_timer_ = reactor_.run_after(kWitnessMs, [this] {
+  witness_timer_ = reactor_.run_after(kWitnessTime, [this] {
     witness_timer_ = 0;
     bear_witness();
   });

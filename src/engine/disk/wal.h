@@ -16,7 +16,7 @@
 //       stable media.
 //   W2  a block between the trim point and the end is never written again.
 //   W3  each block names the blocks known durable when it was issued; when the log has been idle
-//       for kWitnessMs, an empty block says it of the last batch too. So at most the batches of
+//       for kWitnessTime, an empty block says it of the last batch too. So at most the batches of
 //       the last moment are without a witness.
 //   W4  after the first failed write nothing completes with ok, and nothing more is written.
 //
@@ -65,7 +65,7 @@ class Wal {
   static constexpr uint64_t kSmallBytes = 128 << 10;
   static constexpr uint64_t kBatchBytes = 4 << 20;   // a batch takes no further record above this
   static constexpr uint64_t kRecordBytes = 1 << 20;  // the largest record
-  static constexpr int64_t kWitnessMs = 20;
+  static constexpr Duration kWitnessTime = 20ms;
   static constexpr int64_t kGatherUs = 200;  // an answer's way out, and the next request's way in
   static constexpr uint64_t kFew = 16;       // entries: more keep the device busy without waiting
 
@@ -128,7 +128,7 @@ class Wal {
     uint64_t end = 0;             // block
     std::vector<Placed> records;  // none: a witness
     uint64_t entries = 0;
-    int64_t issued_ns = 0;
+    MonoTime issued_at = {};
     bool written = false;
   };
 
@@ -160,7 +160,7 @@ class Wal {
   TimerId witness_timer_ = 0;
   uint64_t pending_entries_ = 0;
   uint64_t expected_entries_ = 0;  // of the next batch
-  int64_t gather_until_ns_ = 0;
+  MonoTime gather_until_;
   TimerId gather_timer_ = 0;
   uint32_t gather_misses_ = 0;  // in a row
   uint32_t gather_pause_ = 0;   // batches

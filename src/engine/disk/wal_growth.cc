@@ -20,10 +20,10 @@ WalGrowth::WalGrowth(Reactor& reactor, BlockWriter& writer, Wal& wal, uint64_t r
 
 // 100 MB a second: others use the device, too.
 void WalGrowth::fill() {
-  constexpr int64_t kPauseMs = 10;
+  constexpr Duration kPause = 10ms;
   if (!writing_ && room_ < identity_.ring_blocks) write();
   if (room_ >= identity_.ring_blocks || wal_.ring_ends()) return;
-  timer_ = reactor_.run_after(kPauseMs, [this] { fill(); });
+  timer_ = reactor_.run_after(kPause, [this] { fill(); });
 }
 
 void WalGrowth::write() {

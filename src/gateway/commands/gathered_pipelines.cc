@@ -122,14 +122,14 @@ Async<> send_one_by_one(GatewaySession& session, GatheredRequests requests, std:
     number += each.count;
     const std::string blame = blame_on(number, each.command->full_name);
     const size_t blamed = each.is_script() ? refusal.find("of: " + blame) : std::string::npos;
-    const int64_t asked_ns = session.nodes.clock().mono_ns();
+    const MonoTime asked_at = session.nodes.clock().mono();
     std::string reply;
     if (blamed == std::string::npos) {
       reply = co_await ask_home(session, {&each, 1});
     } else {
       reply = "-ERR " + refusal.substr(refusal.find(blame) + blame.size());
     }
-    answer_gathered(session, each, reply, session.nodes.clock().mono_ns() - asked_ns);
+    answer_gathered(session, each, reply, session.nodes.clock().mono() - asked_at);
   }
 }
 
@@ -137,12 +137,12 @@ Async<> send_in_portions(GatewaySession& session, GatheredRequests rest) {
   constexpr std::string_view kTooLarge = kTooLargeForShards.substr(sizeof "ERR");
   for (size_t most = rest.size(); !rest.empty();) {
     const GatheredRequests some = rest.first(std::min(most, rest.size()));
-    const int64_t asked_ns = session.nodes.clock().mono_ns();
+    const MonoTime asked_at = session.nodes.clock().mono();
     const std::string reply = co_await ask_home(session, some);
     if (some.size() == 1 || !refuses_all(some, reply)) {
-      const int64_t took_ns = session.nodes.clock().mono_ns() - asked_ns;
+      const Duration took = session.nodes.clock().mono() - asked_at;
       cut_reply(some, reply, [&](const GatheredRequest& each, std::string_view part) {
-        answer_gathered(session, each, part, took_ns);
+        answer_gathered(session, each, part, took);
       });
     } else if (reply.find(kTooLarge) == std::string::npos) {
       co_await send_one_by_one(session, some, reply);

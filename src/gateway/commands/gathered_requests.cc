@@ -86,7 +86,7 @@ Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, 
 
 // Nothing more is asked for a client that is behind with reading.
 void answer_gathered(GatewaySession& session, const GatheredRequest& request,
-                     std::string_view reply, int64_t took_ns) {
+                     std::string_view reply, Duration took) {
   session.replies.answer([&](ReplyWriter& to) {
     for (uint32_t i = 0; request.lacks_preludes && i <= request.count; ++i) {
       to.simple(i == 0 ? "OK" : "QUEUED");
@@ -96,7 +96,7 @@ void answer_gathered(GatewaySession& session, const GatheredRequest& request,
   session.wait_for_itself();
   ServerStats& stats = session.front.stats();
   if (request.lacks_preludes) stats.commands_processed += request.count + 1;
-  stats.calls.ran(*request.command, static_cast<uint64_t>(took_ns));
+  stats.calls.ran(*request.command, took);
   if (!reply.starts_with('-')) return;
   ++stats.calls.of(*request.command).failed;
   stats.calls.count_error(error_code(error_in(reply)));

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/session/session.h"
 
 namespace holdfast {
@@ -41,6 +42,6 @@ Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests,
 void cut_reply(GatheredRequests requests, std::string_view reply,
                const std::function<void(const GatheredRequest&, std::string_view)>& take);
 void answer_gathered(GatewaySession& session, const GatheredRequest& request,
-                     std::string_view reply, int64_t took_ns);
+                     std::string_view reply, Duration took);
 
 }  // namespace holdfast

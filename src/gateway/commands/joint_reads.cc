@@ -37,7 +37,7 @@ class JointReads {
   std::vector<BatchPtr> open_;  // These have not been sent.
   int64_t batches_ = 0;         // that have not ended
   int64_t under_way_ = 0;       // reads
-  int64_t rests_until_ns_ = 0;  // After a failure, reads go alone for a while.
+  MonoTime rests_until_;        // After a failure, reads go alone for a while.
   Lifetime lifetime_;
 };
 
@@ -96,8 +96,8 @@ Async<> JointReads::read(GatewaySession& session, ClientRequest& request) {
   };
   co_await session.all_answered();  // The read has to see its client's earlier writes.
   const UnderWay counted{++under_way_};
-  const int64_t came_ns = gateway_.clock().mono_ns();
-  if (under_way_ > kFewReads && came_ns >= rests_until_ns_) {
+  const MonoTime came_at = gateway_.clock().mono();
+  if (under_way_ > kFewReads && came_at >= rests_until_) {
     const BatchPtr batch = batch_for(session, request);
     const size_t place = batch->requests.size();
     batch->requests.emplace_back(GatheredRequest{request.command}).add(session, request);
@@ -107,7 +107,7 @@ Async<> JointReads::read(GatewaySession& session, ClientRequest& request) {
     co_await session.steps.until([over = &batch->is_over] { return *over; });
     if (!batch->replies.empty() && !batch->replies[place].starts_with('-')) {
       co_return answer_gathered(session, batch->requests[place], batch->replies[place],
-                                gateway_.clock().mono_ns() - came_ns);
+                                gateway_.clock().mono() - came_at);
     }
   }
   co_await session.forward(request);
@@ -130,8 +130,9 @@ JointReads::BatchPtr JointReads::batch_for(const GatewaySession& session,
   const auto send = lifetime_.guard([this, batch] {
     if (!batch->is_due) send_open();
   });
-  batches_++ == 0 ? reactor.post(send) : void(reactor.run_after(kMostWaitMs, send));
-  batch->patience = reactor.run_after(kPatienceMs, lifetime_.guard([this, batch] { end(*batch); }));
+  batches_++ == 0 ? reactor.post(send) : void(reactor.run_after(from_ms(kMostWaitMs), send));
+  batch->patience =
+      reactor.run_after(from_ms(kPatienceMs), lifetime_.guard([this, batch] { end(*batch); }));
   return batch;
 }
 
@@ -164,7 +165,7 @@ void JointReads::end(Batch& batch) {
   --batches_;
   send_open();
   if (batch.replies.empty() && batch.clients.size() > 1) {
-    rests_until_ns_ = gateway_.clock().mono_ns() + kNsPerSecond;
+    rests_until_ = gateway_.clock().mono() + 1s;
   }
   for (const uint64_t id : batch.clients) {
     if (GatewaySession* session = gateway_.session(id)) session->resume_soon();

@@ -115,7 +115,7 @@ bool note_function(GatewaySession& session, ClientRequest& request) {
   const int slot = slot_to_stay_in(session, request);
   if (slot < 0) return true;
   const std::string_view name = request.args[1];
-  if (const auto reach = session.functions.find(name, session.delivery.time_ns())) {
+  if (const auto reach = session.functions.find(name, session.delivery.input_time())) {
     take_reach(*reach, request);
     return true;
   }
@@ -161,7 +161,7 @@ Async<> ask_about_function(GatewaySession& session, ClientRequest& request) {
   const KeyReach reach = told == ":0\r\n"   ? KeyReach::kDeclared
                          : told == ":1\r\n" ? KeyReach::kSuffixed
                                             : KeyReach::kAny;
-  session.functions.note(name, reach, session.delivery.time_ns());
+  session.functions.note(name, reach, session.delivery.input_time());
   take_reach(reach, request);
   // All is answered now, so what was in flight must hold up no later request.
   session.delivery.takes_more(request.last);
@@ -171,9 +171,9 @@ Async<> ask_about_function(GatewaySession& session, ClientRequest& request) {
 Async<> find_script(GatewaySession& session, ClientRequest& request, std::string_view sha) {
   constexpr size_t kShaDigits = 40;
   KnownScripts& scripts = session.gateway.scripts();
-  const int64_t now_ns = session.nodes.clock().mono_ns();
+  const MonoTime now = session.nodes.clock().mono();
   if (scripts.find(sha) == nullptr && sha.size() == kShaDigits && session.nodes.are_holdfast() &&
-      now_ns >= scripts.ask_nodes_from_ns) {
+      now >= scripts.ask_nodes_from) {
     Question how{.use = LinkUse::kNone, .fails_fast = true};
     const int slot =
         session.forwarder.slots_of(session.transaction.database(), *request.command, request.args)
@@ -182,7 +182,7 @@ Async<> find_script(GatewaySession& session, ClientRequest& request, std::string
     const std::string question = encode_command({"SCRIPT", "SHOW", sha});
     const std::string shown = co_await session.ask(question, how);
     if (shown.starts_with("-ERR") || shown.starts_with("-NOPERM")) {
-      scripts.ask_nodes_from_ns = now_ns + kNsPerSecond;
+      scripts.ask_nodes_from = now + 1s;
     }
     if (ReplyElement text; ReplyCursor(shown).next(&text) && text.kind == '$') {
       scripts.add(text.text);

@@ -66,7 +66,7 @@ class Inquiry {
   Inquiry(GatewaySession& session, CommandArgs args, const search::Request& request)
       : session_(session),
         args_(args),
-        end_ns_(session.nodes.clock().mono_ns() + request.timeout_ms * kNsPerMs) {}
+        end_(session.nodes.clock().mono() + from_ms(request.timeout_ms)) {}
 
   // Asks all shards, and adds up their answers. False if the command has been answered with an
   // error. Scores need a first round, in which the shards count their words.
@@ -109,7 +109,7 @@ class Inquiry {
       auto parts = co_await ask_for_parts<search::NodePart>(session_, words);
       if (!parts) co_return false;
       if (!repeats_shard(*parts)) co_return add_up(std::move(*parts));
-    } while (session_.nodes.clock().mono_ns() < end_ns_);
+    } while (session_.nodes.clock().mono() < end_);
     session_.replies.error(search::Request::kTimedOut);
     co_return false;
   }
@@ -133,7 +133,7 @@ class Inquiry {
 
   GatewaySession& session_;
   const CommandArgs args_;
-  const int64_t end_ns_;
+  const MonoTime end_;
   std::string wish_;  // see Request::wish
   std::string statistics_;
 };
@@ -221,7 +221,7 @@ Async<> index_search(GatewaySession& session, ClientRequest& request) {
 Async<> let_others_go_on(GatewaySession& session) {
   bool is_due = false;
   const Lifetime waiting;
-  session.gateway.run_after(0, waiting.guard([&] {
+  session.gateway.run_after(0s, waiting.guard([&] {
     is_due = true;
     session.resume_soon();
   }));
@@ -240,16 +240,16 @@ std::unique_ptr<Charge> room_in(GatewaySession& session) {
 // An error is the whole reply.
 Async<Result<search::Table>> merged_table(GatewaySession& session, const search::Aggregation& plan,
                                           Inquiry& inquiry) {
-  constexpr int64_t kSliceNs = 500'000;
+  constexpr Duration kSlice = 500us;
   const FreedInSteps<search::Merger> merger(
       new search::Merger(plan, inquiry.results, std::move(inquiry.rows), nullptr,
                          session.gateway.random().next(), room_in(session)),
       StepwiseDeleter{&session.nodes.context.reactor});
   Clock& clock = session.nodes.clock();
-  const int64_t end_ns = clock.mono_ns() + plan.request.timeout_ms * kNsPerMs;
-  while (clock.mono_ns() < end_ns) {
+  const MonoTime end_time = clock.mono() + from_ms(plan.request.timeout_ms);
+  while (clock.mono() < end_time) {
     try {
-      for (const int64_t pause_ns = clock.mono_ns() + kSliceNs; clock.mono_ns() < pause_ns;) {
+      for (const MonoTime pause_at = clock.mono() + kSlice; clock.mono() < pause_at;) {
         if (!merger->step()) co_return merger->table();
       }
     } catch (const std::length_error&) {

@@ -39,7 +39,7 @@ Fields fields_of(const GatewaySession& session, const Instance& instance, std::s
                    {"flags", flags}};
   if (!instance.is_down) return fields;
   // rueidis ignores the flags, and takes a replica for down only if it has s-down-time.
-  const int64_t down_ms = (session.nodes.clock().mono_ns() - instance.down_since_ns) / kNsPerMs;
+  const int64_t down_ms = (session.nodes.clock().mono() - instance.down_since) / 1ms;
   fields.emplace_back("s-down-time", std::to_string(down_ms));
   if (is_master) fields.emplace_back("o-down-time", std::to_string(down_ms));
   return fields;
@@ -122,7 +122,7 @@ Async<> sentinel(GatewaySession& session, ClientRequest& request) {
   }
   co_await settle_sentinel(session);
   session.replies.answer([&session](ReplyWriter& reply) { Reply(session, reply); });
-  session.front.stats().calls.ran(*request.command, 0);
+  session.front.stats().calls.ran(*request.command, 0s);
 }
 
 Async<> sentinel_reset(GatewaySession& session, ClientRequest& request) {

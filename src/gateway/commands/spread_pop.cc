@@ -126,7 +126,7 @@ SpreadPop::SpreadPop(GatewaySession& session, ClientRequest& request)
     keys_.push_back({args[i], of_streams_ ? args[i + found.size()] : "", tried});
   }
   if (timeout_ms <= 0) return;
-  timer_ = session.nodes.context.reactor.run_after(timeout_ms, [this] {
+  timer_ = session.nodes.context.reactor.run_after(from_ms(timeout_ms), [this] {
     timer_ = 0;
     is_over_ = true;
     session_.resume_soon();
@@ -174,7 +174,7 @@ Async<> SpreadPop::run() {
 
 Async<> SpreadPop::rest(int64_t ms) {
   has_news_ = false;
-  session_.gateway.run_after(ms, round_.guard([this] {
+  session_.gateway.run_after(from_ms(ms), round_.guard([this] {
     has_news_ = true;
     session_.resume_soon();
   }));
@@ -220,7 +220,7 @@ Async<> SpreadPop::await(bool waits) {
     };
   }
   if (waits && claim_interval_ms_ > 0) {
-    session_.gateway.run_after(claim_interval_ms_, round_.guard([this] {
+    session_.gateway.run_after(from_ms(claim_interval_ms_), round_.guard([this] {
       has_news_ = claim_is_due_ = true;
       session_.resume_soon();
     }));
@@ -321,7 +321,7 @@ void SpreadPop::answer() {
                            : found_.empty() ? null_array(session_.protocol())
                            : of_streams_    ? kind + std::to_string(streams_) + "\r\n" + found_
                                             : found_);
-  session_.front.stats().calls.ran(command_, 0);
+  session_.front.stats().calls.ran(command_, 0s);
 }
 
 // Where requests may span shards, one that does not wait goes to its home like any other.

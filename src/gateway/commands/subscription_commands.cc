@@ -16,10 +16,10 @@ bool names_only_sentinel_channels(CommandArgs args) {
 // False: a node that matters has not confirmed the subscriptions in time.
 Async<bool> listen_at_nodes(GatewaySession& session, SubscriptionKind kind, CommandArgs names) {
   Nodes& nodes = session.nodes;
-  const int64_t until_ns = nodes.clock().mono_ns() + nodes.options().gateway_retry_ms * kNsPerMs;
+  const MonoTime until = nodes.clock().mono() + from_ms(nodes.options().gateway_retry_ms);
   const auto has_hub = [&nodes] { return nodes.topology.hub() != nullptr; };
   if (session.subscriber == nullptr) {
-    co_await session.steps.until([&] { return has_hub() || nodes.clock().mono_ns() >= until_ns; });
+    co_await session.steps.until([&] { return has_hub() || nodes.clock().mono() >= until; });
     if (!has_hub()) co_return false;
     session.subscriber =
         std::make_unique<Subscriber>(session, nodes, session.replies, session.links);

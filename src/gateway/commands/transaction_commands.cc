@@ -77,7 +77,7 @@ Async<> watch_keys(GatewaySession& session, ClientRequest& request) {
 }
 
 Async<> unwatch_keys(GatewaySession& session, ClientRequest& request) {
-  session.front.stats().calls.ran(*request.command, 0);
+  session.front.stats().calls.ran(*request.command, 0s);
   session.transaction.unwatch();
   co_return session.replies.ok();
 }

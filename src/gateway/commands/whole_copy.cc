@@ -26,7 +26,7 @@ class WholeCopy {
 
  private:
   static constexpr uint64_t kMostUnsent = 1 << 20;
-  static constexpr int64_t kAgainMs = 2;
+  static constexpr Duration kAgain = 2ms;
   enum class Stage : uint8_t { kReplies, kHeader, kFunctions, kKeys };
   using Layout = std::vector<std::pair<ShardId, std::vector<SlotRange>>>;
 
@@ -148,7 +148,7 @@ void WholeCopy::read_when_sent() {
   if (conn_ == nullptr) return;
   const bool reads = session_.unsent_bytes() <= kMostUnsent;
   conn_->want_read(reads);
-  if (!reads) gateway_.run_after(kAgainMs, lifetime_.guard([this] { read_when_sent(); }));
+  if (!reads) gateway_.run_after(kAgain, lifetime_.guard([this] { read_when_sent(); }));
 }
 
 // True when the shard's file has begun.

@@ -55,7 +55,7 @@ Backend::~Backend() {
 }
 
 void Backend::connect() {
-  since_ns_ = context_.reactor.clock().mono_ns();
+  since_ = context_.reactor.clock().mono();
   std::unique_ptr<Conn> own =
       context_.connect_own_node ? context_.connect_own_node(address_) : nullptr;
   is_in_memory_ = own != nullptr;
@@ -65,7 +65,7 @@ void Backend::connect() {
   greeting_.reset();
   if (!conn.ok()) {
     // Never inside send(): the caller has not linked the call yet.
-    since_ns_ -= 2 * kConnectNs;
+    since_ -= 2 * kConnectTime;
     return;
   }
   conn_ = std::move(conn.value());
@@ -84,7 +84,7 @@ void Backend::ask(std::string_view bytes, Done done, bool blocks) {
   NodeCall& call = *context_.calls.take();
   if (blocks) call.pace = Pace::kBlocks;
   call.sink = this;
-  call.started_ns = context_.reactor.clock().mono_ns();
+  call.started_at = context_.reactor.clock().mono();
   asked_.push_back(std::move(done));
   send(call, bytes, false);
   --context_.stats.forwarded;
@@ -157,7 +157,7 @@ void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::str
   if (first_ == nullptr) {
     answered_ = queue_.appended();
     if (state_ == State::kReady) {
-      since_ns_ = call.attempts == 0 ? call.started_ns : context_.reactor.clock().mono_ns();
+      since_ = call.attempts == 0 ? call.started_at : context_.reactor.clock().mono();
     }
   }
   call.preludes_left = call.preludes;
@@ -257,8 +257,8 @@ void Backend::greeted() {
   for (WireBytes& name : std::exchange(early_names_, {})) {
     if (!greeting_.has_features()) name.fill('\n');
   }
-  since_ns_ = context_.reactor.clock().mono_ns();
-  not_before_ns_ = 0;
+  since_ = context_.reactor.clock().mono();
+  not_before_ = {};
   suspected_ = false;
   log_debug("connected", {{"node", address_}, {"protocol", options_.protocol}});
   if (options_.on_ready) options_.on_ready();
@@ -293,10 +293,10 @@ void Backend::on_readable() {
     if (result.kind == IoResult::kWouldBlock) return;
     if (result.kind == IoResult::kClosed) return close("the node closed the connection");
     context_.stats.backend_input_bytes += result.bytes;
-    heard_ns_ = since_ns_ = context_.reactor.clock().mono_ns();
+    heard_at_ = since_ = context_.reactor.clock().mono();
     suspected_ = false;
     probing_ = false;
-    if (!take({buffer, result.bytes}, since_ns_)) {
+    if (!take({buffer, result.bytes}, since_)) {
       return close(state_ == State::kGreeting ? "its greeting has failed"
                                               : "what came is no answer");
     }
@@ -305,7 +305,7 @@ void Backend::on_readable() {
   }
 }
 
-bool Backend::take(std::string_view bytes, int64_t now_ns) {
+bool Backend::take(std::string_view bytes, MonoTime now) {
   while (!bytes.empty()) {
     size_t used = 0;
     const ReplyFramer::Outcome outcome = framer_.feed(bytes, &used);
@@ -326,7 +326,7 @@ bool Backend::take(std::string_view bytes, int64_t now_ns) {
     } else if (first_->preludes_left > 0) {
       take_prelude(*first_, piece, done);
     } else {
-      take_piece(*first_, piece, done, now_ns);
+      take_piece(*first_, piece, done, now);
     }
   }
   return true;
@@ -411,7 +411,7 @@ bool Backend::take_error(NodeCall& call) {
   return true;
 }
 
-void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns) {
+void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, MonoTime now) {
   const bool unchecked = call.prefix_unknown && call.before != 0;
   if (framer_.kind() == '-') {
     kept_.append(piece);
@@ -430,10 +430,10 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
   }
   pop();
   if (call.selects >= 0 && !call.failed()) options_.database = call.selects;
-  call.answered_ns = now_ns;
+  call.answered_at = now;
   answered_sequence_ = std::max(answered_sequence_, call.sequence);
   if (call.sink != this)
-    context_.stats.answer_us.record(static_cast<uint64_t>((now_ns - call.started_ns) / 1000));
+    context_.stats.answer_us.record(static_cast<uint64_t>((now - call.started_at) / 1us));
   if (call.sink == nullptr) {
     context_.calls.give_back(&call);
   } else {
@@ -475,7 +475,7 @@ void Backend::close(std::string_view reason) {
   kept_.clear();
   write_wanted_ = false;
   // One that worked may be tried again at once.
-  if (!was_ready) not_before_ns_ = context_.reactor.clock().mono_ns() + kBackoffNs;
+  if (!was_ready) not_before_ = context_.reactor.clock().mono() + kBackoff;
   suspected_ = true;
   const std::string refusal = std::exchange(refusal_, {});
   fail_all(refusal);
@@ -531,16 +531,16 @@ void Backend::fail_all(std::string_view refusal) {
   }
 }
 
-void Backend::is_busy(int64_t now_ns) {
-  if (state_ == State::kReady || state_ == State::kGreeting) since_ns_ = now_ns;
+void Backend::is_busy(MonoTime now) {
+  if (state_ == State::kReady || state_ == State::kGreeting) since_ = now;
 }
 
-void Backend::check(int64_t now_ns) {
+void Backend::check(MonoTime now) {
   const bool unproven = state_ == State::kConnecting || state_ == State::kGreeting || probing_;
-  if (unproven && now_ns - since_ns_ > kConnectNs) return close("it does not answer");
+  if (unproven && now - since_ > kConnectTime) return close("it does not answer");
   if (state_ != State::kReady || first_ == nullptr || suspected_) return;
   if (options_.may_be_silent) return;
-  if (now_ns - since_ns_ <= context_.silence_ns) return;
+  if (now - since_ <= context_.silence) return;
   suspected_ = true;
   context_.on_trouble(address_);
 }

@@ -95,7 +95,7 @@ struct BackendContext {
   std::function<void(const std::vector<uint64_t>& clients)> on_relief;
   bool holdfast = false;     // Only such nodes know TAG, WITHIN and GATEWAY.
   uint64_t queue_limit = 0;  // bytes that may wait for one backend
-  int64_t silence_ns = 0;    // a node that answers nothing for so long is suspected
+  Duration silence = 0s;     // a node that answers nothing for so long is suspected
   std::vector<std::string> learned_passwords;  // newest first; see Gateway::learn_password()
 };
 
@@ -137,7 +137,7 @@ class Backend final : public ConnHandler, private ReplySink {
   bool reads_replicas() const { return options_.reads_replicas; }
 
   // False: the last attempt to connect failed a moment ago.
-  bool may_send(int64_t now_ns) const { return now_ns >= not_before_ns_; }
+  bool may_send(MonoTime now) const { return now >= not_before_; }
   // Sends `bytes`, which may be those of call.bytes. `asking`: behind an ASKING. `head`: what goes
   // before and has no answer.
   void send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head = {});
@@ -160,8 +160,8 @@ class Backend final : public ConnHandler, private ReplySink {
   // The connection uses the callbacks of these options from now on.
   void call_back(const BackendOptions& options);
   // Connects, unless it has or has just failed to.
-  void open(int64_t now_ns) {
-    if (state_ == State::kClosed && may_send(now_ns)) connect();
+  void open(MonoTime now) {
+    if (state_ == State::kClosed && may_send(now)) connect();
   }
   // Sends what has no answers but pushes.
   void send_plain(std::string_view bytes);
@@ -180,7 +180,7 @@ class Backend final : public ConnHandler, private ReplySink {
   }
   bool is_blocked() const { return first_ != nullptr && first_->blocks(); }
   NodeCall* first_call() const { return first_; }      // The others follow by next_of_backend.
-  int64_t heard_ns() const { return heard_ns_; }       // when its last bytes came
+  MonoTime heard_at() const { return heard_at_; }      // when its last bytes came
   bool is_in_memory() const { return is_in_memory_; }  // It goes to the node of this process.
   std::vector<uint64_t> throttled;                     // the clients that wait for relief
   bool is_as_gateway() const { return greeting_.is_as_gateway(); }
@@ -196,18 +196,18 @@ class Backend final : public ConnHandler, private ReplySink {
   bool was_reached() const { return greeting_.was_begun(); }
   bool closed() const { return state_ == State::kClosed; }
   // A command is there, and nothing has come back for so long.
-  bool silent_for(int64_t ns, int64_t now_ns) const {
-    return connected() && first_ != nullptr && !probing_ && now_ns - since_ns_ > ns;
+  bool silent_for(Duration time, MonoTime now) const {
+    return connected() && first_ != nullptr && !probing_ && now - since_ > time;
   }
 
   // Writes what was sent in this turn.
   void flush();
   // Regularly: notices what takes too long.
-  void check(int64_t now_ns);
+  void check(MonoTime now);
   // This process did: so long nobody else was silent.
-  void stood_still(int64_t ns, int64_t now_ns) { since_ns_ = std::min(since_ns_ + ns, now_ns); }
+  void stood_still(Duration time, MonoTime now) { since_ = std::min(since_ + time, now); }
   // The node computes, and will answer: its silence begins now.
-  void is_busy(int64_t now_ns);
+  void is_busy(MonoTime now);
   // Ends the connection; commands on it are refused or lost.
   void close(std::string_view reason);
 
@@ -216,8 +216,8 @@ class Backend final : public ConnHandler, private ReplySink {
 
  private:
   enum class State : uint8_t { kClosed, kConnecting, kGreeting, kReady };
-  static constexpr int64_t kConnectNs = 1'000'000'000;
-  static constexpr int64_t kBackoffNs = 20'000'000;
+  static constexpr Duration kConnectTime = 1s;
+  static constexpr Duration kBackoff = 20ms;
   static constexpr size_t kMaxErrorBytes = 64 * 1024;
   static constexpr size_t kReadsPerTurn = 4;
 
@@ -232,10 +232,10 @@ class Backend final : public ConnHandler, private ReplySink {
   void send_greeting();
   void greeted();
   void flush_soon();
-  bool take(std::string_view bytes, int64_t now_ns);
+  bool take(std::string_view bytes, MonoTime now);
   bool take_greeting(std::string_view piece, bool done);
   bool take_refusal(std::string_view piece, bool done);
-  void take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns);
+  void take_piece(NodeCall& call, std::string_view piece, bool done, MonoTime now);
   void take_prelude(NodeCall& call, std::string_view piece, bool done);
   bool take_unknown_prefix(NodeCall& call);
   bool take_error(NodeCall& call);
@@ -248,9 +248,9 @@ class Backend final : public ConnHandler, private ReplySink {
   std::list<Backend*>::iterator self_;  // among the context's
   State state_ = State::kClosed;
   std::unique_ptr<Conn> conn_;
-  int64_t since_ns_ = 0;  // of the state; in kReady: of the last bytes, or of the oldest call
-  int64_t heard_ns_ = 0;
-  int64_t not_before_ns_ = 0;
+  MonoTime since_;  // of the state; in kReady: of the last bytes, or of the oldest call
+  MonoTime heard_at_;
+  MonoTime not_before_;
   NodeGreeting greeting_{context_, options_, address_};
   std::vector<WireBytes> early_names_;  // each GATEWAY FOR that is queued behind the greeting
   bool is_in_memory_ = false;

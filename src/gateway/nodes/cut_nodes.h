@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "base/clock.h"
 #include "gateway/nodes/backend.h"
 
 namespace holdfast {
@@ -22,7 +23,7 @@ class CutNodes {
   explicit CutNodes(BackendContext& context) : context_(context) {}
 
   // Regularly, not within a callback of a backend.
-  void look(int64_t now_ns);
+  void look(MonoTime now);
 
  private:
   static constexpr int kMostTries = 2;

@@ -21,12 +21,12 @@ HeldNodes::HeldNodes(BackendContext& context, const CommandTable& commands,
     : context_(context),
       commands_(commands),
       usage_(std::move(usage)),
-      looked_ns_(context.reactor.clock().mono_ns()) {}
+      looked_at_(context.reactor.clock().mono()) {}
 
 void HeldNodes::is_busy(const std::string& address) {
   Silence& silence = silent_[address];
-  silence.busy_ns = context_.reactor.clock().mono_ns();
-  if (silence.since_ns == 0) silence.since_ns = silence.busy_ns;
+  silence.busy_at = context_.reactor.clock().mono();
+  if (silence.since == MonoTime()) silence.since = silence.busy_at;
 }
 
 double HeldNodes::processor_seconds() const {
@@ -35,75 +35,73 @@ double HeldNodes::processor_seconds() const {
   return usage.user_seconds + usage.system_seconds;
 }
 
-void HeldNodes::look_at_own_node(int64_t now_ns) {
+void HeldNodes::look_at_own_node(MonoTime now) {
   // A thread that reads one page after another gets little of the processor, but some.
   constexpr double kLeastShare = 0.02;
-  const int64_t still_ns = now_ns - looked_ns_;
-  if (limit_ns() == 0 || still_ns < limit_ns()) return;
-  const double used_ns = (processor_seconds() - looked_seconds_) * kNsPerSecond;
-  if (used_ns > kLeastShare * static_cast<double>(still_ns)) {
-    blame(&Backend::is_in_memory, now_ns - limit_ns(), true);
+  const Duration still = now - looked_at_;
+  if (limit() == 0s || still < limit()) return;
+  const double used_seconds = processor_seconds() - looked_seconds_;
+  if (used_seconds > kLeastShare * to_seconds(still)) {
+    blame(&Backend::is_in_memory, now - limit(), true);
   }
   // Nothing could be heard of other nodes meanwhile.
-  for (auto& [address, silence] : silent_) silence.since_ns = now_ns;
-  looked_ns_ = now_ns;
+  for (auto& [address, silence] : silent_) silence.since = now;
+  looked_at_ = now;
 }
 
-void HeldNodes::look(int64_t now_ns, bool told) {
-  constexpr int64_t kReplacedNs = 4 * kNsPerSecond;  // to elect, and for a gateway to learn of it
-  look_at_own_node(now_ns);
-  looked_ns_ = now_ns;
+void HeldNodes::look(MonoTime now, bool told) {
+  constexpr Duration kReplacedTime = 4s;  // to elect, and for a gateway to learn of it
+  look_at_own_node(now);
+  looked_at_ = now;
   looked_seconds_ = processor_seconds();
-  if (limit_ns() == 0) return silent_.clear();
+  if (limit() == 0s) return silent_.clear();
   if (told) {
-    std::erase_if(silent_, [now_ns](const auto& each) {
-      return now_ns - each.second.busy_ns > kNsPerSecond;
-    });
+    std::erase_if(silent_, [now](const auto& each) { return now - each.second.busy_at > 1s; });
   } else {
-    note_silent_nodes(now_ns);
+    note_silent_nodes(now);
   }
   if (silent_.empty()) return;
   for (const Backend* backend : context_.backends) {
     const auto found = silent_.find(backend->address());
     if (found == silent_.end()) continue;
-    found->second.since_ns = std::max(found->second.since_ns, backend->heard_ns());
+    found->second.since = std::max(found->second.since, backend->heard_at());
   }
-  const int64_t frozen_ns = context_.options.cluster_failure_timeout_ms * kNsPerMs + kReplacedNs;
+  const Duration frozen = from_ms(context_.options.cluster_failure_timeout_ms) + kReplacedTime;
   for (auto& [address, silence] : silent_) {
-    if (!told) probe(address, silence, now_ns);
+    if (!told) probe(address, silence, now);
     // A node's word that it computes begins a little late, and ends at the limit.
-    const bool is_held = told ? silence.busy_ns - silence.since_ns >= limit_ns() * 3 / 4
-                              : silence.reached && now_ns - silence.since_ns >= limit_ns();
+    const bool is_held = told ? silence.busy_at - silence.since >= limit() * 3 / 4
+                              : silence.reached && now - silence.since >= limit();
     if (!is_held) continue;
     // The first of its words may be about other work, which it did just before.
-    if (told) silence.since_ns = std::max(silence.since_ns, silence.busy_ns - limit_ns());
+    if (told) silence.since = std::max(silence.since, silence.busy_at - limit());
     blame([&held = address](const Backend& backend) { return backend.address() == held; },
-          silence.since_ns, told || limit_ns() >= frozen_ns);
+          silence.since, told || limit() >= frozen);
   }
 }
 
 // Keeps the nodes at which a call has long been waiting.
-void HeldNodes::note_silent_nodes(int64_t now_ns) {
-  std::map<std::string, int64_t> oldest;
+void HeldNodes::note_silent_nodes(MonoTime now) {
+  std::map<std::string, MonoTime> oldest;
   for (const Backend* backend : context_.backends) {
     const NodeCall* call = backend->first_call();
     while (call != nullptr && !is_work_of_client(*call)) call = call->next_of_backend;
-    if (call == nullptr || backend->is_in_memory() || now_ns - call->sent_ns < limit_ns() / 3) {
+    if (call == nullptr || backend->is_in_memory() || now - call->sent_at < limit() / 3) {
       continue;
     }
-    int64_t& sent_ns = oldest.emplace(backend->address(), now_ns).first->second;
-    sent_ns = std::min(sent_ns, call->sent_ns);
+    MonoTime& sent_at = oldest.emplace(backend->address(), now).first->second;
+    sent_at = std::min(sent_at, call->sent_at);
   }
   std::erase_if(silent_, [&oldest](const auto& each) { return !oldest.contains(each.first); });
-  for (const auto& [address, sent_ns] : oldest) {
+  for (const auto& [address, sent_at] : oldest) {
     Silence& silence = silent_[address];
-    silence.since_ns = std::max(silence.since_ns, sent_ns);
+    silence.since = std::max(silence.since, sent_at);
   }
 }
 
 // A call may wait at a node that is well, which then greets a new connection.
-void HeldNodes::probe(const std::string& address, Silence& silence, int64_t now_ns) {
-  if (now_ns - silence.since_ns < limit_ns() / 3) return silence.probe.reset();
+void HeldNodes::probe(const std::string& address, Silence& silence, MonoTime now) {
+  if (now - silence.since < limit() / 3) return silence.probe.reset();
   if (silence.probe != nullptr) {
     const bool ended = silence.probe->closed();
     silence.reached = silence.probe->was_reached() || (silence.reached && !ended);
@@ -112,20 +110,20 @@ void HeldNodes::probe(const std::string& address, Silence& silence, int64_t now_
   BackendOptions options;
   options.quiet = options.optional = true;
   silence.probe = std::make_unique<Backend>(context_, address, std::move(options));
-  silence.probe->open(now_ns);
+  silence.probe->open(now);
 }
 
 // A request over several shards may hold another node than the one that it was sent to. `is_sure`:
 // the node cannot merely be frozen.
-void HeldNodes::blame(const std::function<bool(const Backend&)>& is_held, int64_t began_ns,
+void HeldNodes::blame(const std::function<bool(const Backend&)>& is_held, MonoTime began_at,
                       bool is_sure) {
-  constexpr int64_t kSlackNs = 250 * kNsPerMs;  // A hold may begin while earlier calls commit.
+  constexpr Duration kSlack = 250ms;  // A hold may begin while earlier calls commit.
   std::vector<NodeCall*> unmarked;
   std::set<const ReplySink*> clients;  // Those that have left count as one.
   for (const Backend* backend : context_.backends) {
     const bool held = is_held(*backend);
     for (NodeCall* call = backend->first_call(); call != nullptr; call = call->next_of_backend) {
-      if (call->sent_ns > began_ns + kSlackNs) continue;
+      if (call->sent_at > began_at + kSlack) continue;
       if (!is_work_of_client(*call) || !(held || call->apart())) continue;
       if (call->suspicion == Suspicion::kNone) {
         call->suspicion = Suspicion::kUnlikely;

@@ -21,6 +21,7 @@
 #include <memory>
 #include <string>
 
+#include "base/clock.h"
 #include "base/process.h"
 #include "gateway/nodes/backend.h"
 #include "resp/command_table.h"
@@ -35,31 +36,31 @@ class HeldNodes {
 
   void is_busy(const std::string& address);
   // Regularly, not within a callback of a backend. `told`: is_busy() tells of all other nodes.
-  void look(int64_t now_ns, bool told);
+  void look(MonoTime now, bool told);
   // After a long turn, the own node may close its connections before the next look().
-  void look_at_own_node(int64_t now_ns);
+  void look_at_own_node(MonoTime now);
 
  private:
   struct Silence {
-    int64_t since_ns = 0;
-    int64_t busy_ns = 0;  // when it was last said to compute
+    MonoTime since = {};
+    MonoTime busy_at = {};  // when it was last said to compute
     std::unique_ptr<Backend> probe;
     bool reached = false;  // by the last probe
   };
 
-  int64_t limit_ns() const { return context_.options.cluster_busy_timeout_ms * kNsPerMs; }
+  Duration limit() const { return from_ms(context_.options.cluster_busy_timeout_ms); }
   double processor_seconds() const;
-  void note_silent_nodes(int64_t now_ns);
-  void probe(const std::string& address, Silence& silence, int64_t now_ns);
-  void blame(const std::function<bool(const Backend&)>& is_held, int64_t began_ns, bool is_sure);
+  void note_silent_nodes(MonoTime now);
+  void probe(const std::string& address, Silence& silence, MonoTime now);
+  void blame(const std::function<bool(const Backend&)>& is_held, MonoTime began_at, bool is_sure);
   bool may_take_long(const NodeCall& call) const;
 
   BackendContext& context_;
   const CommandTable& commands_;
   const std::function<ProcessUsage()> usage_;
   std::map<std::string, Silence> silent_;  // by address
-  int64_t looked_ns_;
-  double looked_seconds_ = 0;  // of processor time, at looked_ns_
+  MonoTime looked_at_;
+  double looked_seconds_ = 0;  // of processor time, at looked_at_
 };
 
 }  // namespace holdfast

@@ -12,11 +12,11 @@ LinkPool::LinkPool(BackendContext& context, std::string address, BackendOptions 
 }
 
 Backend& LinkPool::choose(bool blocks) {
-  constexpr int64_t kSlowNs = 5 * kNsPerMs;
+  static constexpr Duration kSlowTime = 5ms;
   std::erase_if(working_, [](auto* link) { return link->unanswered() == 0 || link->is_blocked(); });
   if (!blocks && working_.size() >= kMostWorking) {
-    const auto burden = [now_ns = context_.reactor.clock().mono_ns()](const Backend* link) {
-      return std::pair(link->silent_for(kSlowNs, now_ns), link->unanswered());
+    const auto burden = [now = context_.reactor.clock().mono()](const Backend* link) {
+      return std::pair(link->silent_for(kSlowTime, now), link->unanswered());
     };
     return **std::ranges::min_element(working_, {}, burden);
   }
@@ -39,7 +39,7 @@ void LinkPool::add_link() {
 }
 
 void LinkPool::became_idle(Link& link) {
-  link.idle_since_ns = context_.reactor.clock().mono_ns();
+  link.idle_since = context_.reactor.clock().mono();
   if (!std::exchange(link.listed, true)) idle_.push_back(&link);
 }
 
@@ -51,9 +51,9 @@ void LinkPool::drop(const Backend& backend) {
   links_.erase(places_.extract(found).mapped());
 }
 
-void LinkPool::close_idle(int64_t now_ns) {
-  const auto kept = std::ranges::stable_partition(idle_, [now_ns](const Link* link) {
-    return link->backend->unanswered() > 0 || now_ns - link->idle_since_ns < kIdleNs;
+void LinkPool::close_idle(MonoTime now) {
+  const auto kept = std::ranges::stable_partition(idle_, [now](const Link* link) {
+    return link->backend->unanswered() > 0 || now - link->idle_since < kIdleTime;
   });
   const std::vector<Link*> old(kept.begin(), kept.end());
   idle_.erase(kept.begin(), kept.end());

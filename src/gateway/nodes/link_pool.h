@@ -2,7 +2,8 @@
 //
 // A command gets a connection that is idle, or a new one. One that may wait for other clients, such
 // as BLPOP, always has its connection to itself. The others end without help, so beyond
-// kMostWorking they queue behind each other. A connection that has been idle for kIdleNs is closed.
+// kMostWorking they queue behind each other. A connection that has been idle for kIdleTime is
+// closed.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -14,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/backend.h"
 
 namespace holdfast {
@@ -21,7 +23,7 @@ namespace holdfast {
 class LinkPool {
  public:
   static constexpr size_t kMostWorking = 32;
-  static constexpr int64_t kIdleNs = 5 * kNsPerSecond;
+  static constexpr Duration kIdleTime = 5s;
 
   // The context outlives the pool.
   LinkPool(BackendContext& context, std::string address, BackendOptions options);
@@ -30,13 +32,13 @@ class LinkPool {
   Backend& choose(bool blocks);
   // Closes the connection if it is one of these. Not within one of its callbacks.
   void drop(const Backend& backend);
-  void close_idle(int64_t now_ns);
+  void close_idle(MonoTime now);
   bool empty() const { return links_.empty(); }
 
  private:
   struct Link {
     std::unique_ptr<Backend> backend;
-    int64_t idle_since_ns = 0;
+    MonoTime idle_since = {};
     bool listed = false;  // in idle_
   };
 

@@ -118,17 +118,17 @@ void MapPoller::stop() {
 
 void MapPoller::poll_now() {
   if (stopped_ || call_ != nullptr) return;
-  const int64_t since_ms = (context_.reactor.clock().mono_ns() - asked_ns_) / 1'000'000;
+  const int64_t since_ms = (context_.reactor.clock().mono() - asked_at_) / 1ms;
   schedule(std::max<int64_t>(0, kAgainMs - since_ms));
 }
 
 // The earliest that was asked for counts.
 void MapPoller::schedule(int64_t delay_ms) {
-  const int64_t due_ns = context_.reactor.clock().mono_ns() + delay_ms * 1'000'000;
-  if (timer_ != 0 && due_ns_ <= due_ns) return;
+  const MonoTime due = context_.reactor.clock().mono() + from_ms(delay_ms);
+  if (timer_ != 0 && due_ <= due) return;
   context_.reactor.cancel(timer_);
-  due_ns_ = due_ns;
-  timer_ = context_.reactor.run_after(delay_ms, [this] {
+  due_ = due;
+  timer_ = context_.reactor.run_after(from_ms(delay_ms), [this] {
     timer_ = 0;
     ask();
   });
@@ -143,9 +143,9 @@ void MapPoller::next_node() {
 void MapPoller::ask() {
   leaving_.reset();
   if (stopped_) return;
-  const int64_t now_ns = context_.reactor.clock().mono_ns();
+  const MonoTime now = context_.reactor.clock().mono();
   if (call_ != nullptr) {  // it does not answer
-    if (now_ns - call_->started_ns < kAnswerNs) return schedule(kAgainMs);
+    if (now - call_->started_at < kAnswerTime) return schedule(kAgainMs);
     Backend::abandon(*call_);
     call_ = nullptr;
     answer_.clear();
@@ -171,7 +171,7 @@ void MapPoller::send(Question question, uint32_t skipped_replies) {
   call_ = context_.calls.take();
   call_->sink = this;
   call_->preludes = skipped_replies;
-  call_->started_ns = asked_ns_ = context_.reactor.clock().mono_ns();
+  call_->started_at = asked_at_ = context_.reactor.clock().mono();
   const std::string bytes = question == Question::kIsHoldfast
                                 ? encode_command({"WITHIN", "0-0"}) + encode_command({"HELLO"})
                             : question == Question::kFormat ? encode_command({"CLUSTER", "INFO"})
@@ -236,11 +236,11 @@ void MapPoller::on_refused(NodeCall& call, const NodeRefusal& refusal, std::stri
 }
 
 void MapPoller::on_lost(NodeCall& call) {
-  const int64_t now_ns = context_.reactor.clock().mono_ns();
+  const MonoTime now = context_.reactor.clock().mono();
   // The first failure may be that of a node which is still starting, and is not told.
-  if (said_ns_ == 0) said_ns_ = now_ns;
-  if (now_ns - said_ns_ > kSayAgainNs) {
-    said_ns_ = now_ns;
+  if (said_at_ == MonoTime()) said_at_ = now;
+  if (now - said_at_ > kSayAgain) {
+    said_at_ = now;
     log_warning("a node cannot be asked who serves what", {{"node", backend_->address()}});
   }
   finish(call);

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/backend.h"
 #include "replica/cluster_map.h"
 
@@ -54,8 +55,8 @@ class MapPoller final : public ReplySink {
 
   static constexpr int64_t kEveryMs = 1000;
   static constexpr int64_t kAgainMs = 20;  // between two questions, at least
-  static constexpr int64_t kSayAgainNs = 5'000'000'000;
-  static constexpr int64_t kAnswerNs = 1'000'000'000;
+  static constexpr Duration kSayAgain = 5s;
+  static constexpr Duration kAnswerTime = 1s;
 
   void schedule(int64_t delay_ms);
   void ask();
@@ -80,9 +81,9 @@ class MapPoller final : public ReplySink {
   StoreFormat format_ = StoreFormat::kOf03;
   std::string answer_;
   TimerId timer_ = 0;
-  int64_t due_ns_ = 0;
-  int64_t asked_ns_ = 0;  // when it asked last
-  int64_t said_ns_ = 0;   // when it last said that it cannot; 0: never
+  MonoTime due_;
+  MonoTime asked_at_;  // when it asked last
+  MonoTime said_at_;   // when it last said that it cannot; 0: never
   uint64_t answers_ = 0;
   bool stopped_ = true;
 };

@@ -11,15 +11,15 @@ void NearestCopies::map_changed() {
 }
 
 // The gateway's own node answers or refuses at once, so it is never worth avoiding.
-void NearestCopies::avoid(const GatewayNode& node, int64_t now_ns) {
-  constexpr int64_t kAvoidNs = 10 * kNsPerSecond;
+void NearestCopies::avoid(const GatewayNode& node, MonoTime now) {
+  constexpr Duration kAvoidTime = 10s;
   if (options_.mode != Mode::kGateway && node.id == options_.cluster_node) return;
-  if (avoided_until_ns_.insert_or_assign(node.id, now_ns + kAvoidNs).second) map_changed();
+  if (avoided_until_.insert_or_assign(node.id, now + kAvoidTime).second) map_changed();
 }
 
-void NearestCopies::every_100ms(int64_t now_ns) {
-  const auto is_over = [now_ns](const auto& each) { return each.second <= now_ns; };
-  if (std::erase_if(avoided_until_ns_, is_over) > 0) map_changed();
+void NearestCopies::every_100ms(MonoTime now) {
+  const auto is_over = [now](const auto& each) { return each.second <= now; };
+  if (std::erase_if(avoided_until_, is_over) > 0) map_changed();
 }
 
 void NearestCopies::choose() {
@@ -37,7 +37,7 @@ GatewayNode* NearestCopies::choose(const ClusterShard& shard) {
   std::vector<const NodeRecord*> near;
   for (const NodeRecord& node : topology_.map().nodes) {
     const bool has_copy = topology_.unsharded || shard.record.active.has({node.id, node.store});
-    if (!has_copy || node.resp_address.empty() || avoided_until_ns_.contains(node.id)) continue;
+    if (!has_copy || node.resp_address.empty() || avoided_until_.contains(node.id)) continue;
     if (options_.mode != Mode::kGateway && node.id == options_.cluster_node) {
       return &topology_.node(node.resp_address);
     }

@@ -11,6 +11,7 @@
 #include <map>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/topology.h"
 #include "options/options.h"
 
@@ -32,8 +33,8 @@ class NearestCopies {
 
   void map_changed();
   // The node cannot be reached, or is silent. It gets no reads for a while.
-  void avoid(const GatewayNode& node, int64_t now_ns);
-  void every_100ms(int64_t now_ns);
+  void avoid(const GatewayNode& node, MonoTime now);
+  void every_100ms(MonoTime now);
 
  private:
   void choose();
@@ -43,7 +44,7 @@ class NearestCopies {
   const Options& options_;
   const uint64_t spread_;
   std::vector<GatewayNode*> by_slot_;  // null: the primary. It is empty until it is needed.
-  std::map<NodeId, int64_t> avoided_until_ns_;
+  std::map<NodeId, MonoTime> avoided_until_;
   uint64_t generation_ = 0;
 };
 

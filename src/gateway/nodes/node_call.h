@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/types.h"
 #include "gateway/command_plan.h"
 #include "gateway/known_scripts.h"
@@ -115,10 +116,10 @@ struct NodeCallState {
   std::string* result = nullptr;  // where the reply goes, if that is not to the client
   uint64_t owner = 0;             // the client, if it may have other calls on a shared connection
   uint64_t end = 0;               // position behind its last byte among those of the backend
-  int64_t started_ns = 0;         // when the client's request was read
-  int64_t sent_ns = 0;            // when it was sent last
-  int64_t answered_ns = 0;        // when its whole answer was there
-  int64_t refused_ns = 0;         // when it was refused first; 0: never
+  MonoTime started_at = {};       // when the client's request was read
+  MonoTime sent_at = {};          // when it was sent last
+  MonoTime answered_at = {};      // when its whole answer was there
+  MonoTime refused_at = {};       // when it was refused first; 0: never
   uint64_t sequence = 0;          // in the order of the client's requests
   uint64_t number = 0;            // of this write, by which its node knows it again; 0: it has none
   uint64_t next_number = 0;       // that the session's next write would have had when this was made

@@ -16,14 +16,14 @@ Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, const CommandTa
       poller_(context, options.gateway_seeds,
               [this](MapPoller::Learned map) { learned(std::move(map)); }),
       held_nodes_(context, commands, hooks_.process_usage),
-      ticked_ns_(clock().mono_ns()) {
+      ticked_at_(clock().mono()) {
   topology.unsharded = options.mode != Mode::kGateway && options.cluster_coordinators.empty();
   topology.coordinators = options.cluster_coordinators;
   context.holdfast = options.gateway_seeds.empty();
   context.queue_limit = options.gateway_queue_bytes;
-  context.silence_ns = std::max<int64_t>(1000, options.cluster_failure_timeout_ms) * kNsPerMs;
+  context.silence = from_ms(std::max<int64_t>(1000, options.cluster_failure_timeout_ms));
   context.on_trouble = [this](const std::string& address) { trouble(address); };
-  context.on_break = [this] { held_nodes_.look_at_own_node(clock().mono_ns()); };
+  context.on_break = [this] { held_nodes_.look_at_own_node(clock().mono()); };
 }
 
 void Nodes::flush() {
@@ -33,21 +33,21 @@ void Nodes::flush() {
 }
 
 void Nodes::every_100ms() {
-  const int64_t now_ns = clock().mono_ns();
+  const MonoTime now = clock().mono();
   // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
   const bool busy_is_told = map_is_told_ && !topology.unsharded;
-  held_nodes_.look(now_ns, busy_is_told);
+  held_nodes_.look(now, busy_is_told);
   // A check may close one, whose owner may make another.
   const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
-  const int64_t late_ns = now_ns - std::exchange(ticked_ns_, now_ns) - kTickNs;
+  const Duration late = now - std::exchange(ticked_at_, now) - kTick;
   for (Backend* backend : backends) {
-    if (late_ns > kTickNs) backend->stood_still(late_ns, now_ns);
-    backend->check(now_ns);
+    if (late > kTick) backend->stood_still(late, now);
+    backend->check(now);
   }
-  retire_nodes(now_ns);
-  nearest.every_100ms(now_ns);
-  close_idle(now_ns);
-  if (busy_is_told) cut_nodes_.look(now_ns);
+  retire_nodes(now);
+  nearest.every_100ms(now);
+  close_idle(now);
+  if (busy_is_told) cut_nodes_.look(now);
 }
 
 std::string Nodes::why_not_ready() {
@@ -60,7 +60,7 @@ std::string Nodes::why_not_ready() {
              !(backend->is_as_gateway() && context.deployment.asks_seeds());
     });
     if (reached) continue;
-    links.usual(*node, {}, 0).open(clock().mono_ns());
+    links.usual(*node, {}, 0).open(clock().mono());
     return "it is not connected to " + node->address;
   }
   return {};
@@ -77,18 +77,18 @@ std::shared_ptr<SharedLinks> Nodes::links_of(const std::string& user, const std:
     how.password = password;
     of_user.links = std::make_shared<SharedLinks>(context, std::move(how));
   }
-  of_user.used_ns = clock().mono_ns();
+  of_user.used_at = clock().mono();
   return of_user.links;
 }
 
-void Nodes::close_idle(int64_t now_ns) {
-  links.close_idle(now_ns);
+void Nodes::close_idle(MonoTime now) {
+  links.close_idle(now);
   for (auto& [login, of_user] : of_users_) {
-    of_user.links->close_idle(now_ns);
-    if (of_user.links.use_count() > 1) of_user.used_ns = now_ns;
+    of_user.links->close_idle(now);
+    if (of_user.links.use_count() > 1) of_user.used_at = now;
   }
-  std::erase_if(of_users_, [now_ns](const auto& each) {
-    return now_ns - each.second.used_ns >= LinkPool::kIdleNs && each.second.links->is_idle();
+  std::erase_if(of_users_, [now](const auto& each) {
+    return now - each.second.used_at >= LinkPool::kIdleTime && each.second.links->is_idle();
   });
 }
 
@@ -110,22 +110,21 @@ void Nodes::drop_pooled(const Backend& backend) {
 // A node that serves nothing any more answers what it has; what it never answers is given up. With
 // numbered writes little is lost when a node is given up that would have answered. Idle connections
 // are probed once: if its machine has vanished, they must be gone before it serves again elsewhere.
-void Nodes::retire_nodes(int64_t now_ns) {
-  const int64_t patience_ns = map_is_told_ ? 100 * kNsPerMs : kNsPerSecond;
+void Nodes::retire_nodes(MonoTime now) {
+  const Duration patience = map_is_told_ ? 100ms : 1s;
   for (const auto& [address, node] : topology.nodes()) {
     if (node->primary || node->leads || node->coordinates) {
-      node->retired_ns = 0;
+      node->retired_at = {};
       continue;
     }
-    const bool is_news = node->retired_ns == 0;
-    if (is_news) node->retired_ns = now_ns;
-    const bool is_due = now_ns - node->retired_ns >= patience_ns;
+    const bool is_news = node->retired_at == MonoTime();
+    if (is_news) node->retired_at = now;
+    const bool is_due = now - node->retired_at >= patience;
     const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
     for (Backend* backend : backends) {
       if (backend->address() != address) continue;
       if (is_news) backend->probe();
-      if (is_due &&
-          backend->silent_for(backend->reads_replicas() ? kNsPerSecond : patience_ns, now_ns)) {
+      if (is_due && backend->silent_for(backend->reads_replicas() ? 1s : patience, now)) {
         backend->close("it is silent, and serves no slot any more");
       }
     }
@@ -136,11 +135,11 @@ void Nodes::trouble(const std::string& address) {
   refresh_map();
   if (topology.hub() != nullptr && topology.hub()->address == address) hooks_.on_doubt();
   if (!hooks_.on_suspect) return;
-  int64_t& last = last_report_ns_[address];
-  const int64_t now_ns = clock().mono_ns();
-  if (last != 0 && now_ns - last < kTickNs) return;
-  const bool is_news = last == 0 || now_ns - last > kNsPerSecond;
-  last = now_ns;
+  MonoTime& last = last_report_at_[address];
+  const MonoTime now = clock().mono();
+  if (last != MonoTime() && now - last < kTick) return;
+  const bool is_news = last == MonoTime() || now - last > 1s;
+  last = now;
   const ClusterMap& map = topology.map();
   for (const ClusterShard& shard : map.shards) {
     const NodeRecord* primary = map.node(shard.primary().node);
@@ -156,7 +155,7 @@ void Nodes::trouble(const std::string& address) {
 void Nodes::is_busy(const std::string& address) {
   held_nodes_.is_busy(address);
   for (Backend* backend : context.backends) {
-    if (backend->address() == address) backend->is_busy(clock().mono_ns());
+    if (backend->address() == address) backend->is_busy(clock().mono());
   }
 }
 

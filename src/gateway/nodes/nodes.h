@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/backend.h"
 #include "gateway/nodes/cut_nodes.h"
 #include "gateway/nodes/held_nodes.h"
@@ -49,8 +50,8 @@ class Nodes {
   // Suspects of a hold are sent again one client at a time, see G4.
   struct Trial {
     const Delivery* of = nullptr;
-    int64_t began_ns = 0;
-    int64_t passed_ns = 0;  // when a client's calls were last answered
+    MonoTime began_at = {};
+    MonoTime passed_at = {};  // when a client's calls were last answered
   };
 
   // All references outlive the object. `name` is what the gateway is called in TAG.
@@ -105,18 +106,18 @@ class Nodes {
   void drop_pooled(const Backend& backend);
 
  private:
-  static constexpr int64_t kTickNs = 100 * kNsPerMs;
+  static constexpr Duration kTick = 100ms;
 
   struct OfUser {
     std::shared_ptr<SharedLinks> links;
-    int64_t used_ns = 0;
+    MonoTime used_at = {};
   };
 
-  void close_idle(int64_t now_ns);
+  void close_idle(MonoTime now);
   void learned(MapPoller::Learned learned);
   void map_came(uint64_t generation_before);
   void trouble(const std::string& address);
-  void retire_nodes(int64_t now_ns);
+  void retire_nodes(MonoTime now);
 
   const Hooks hooks_;
   MapPoller poller_;
@@ -125,8 +126,8 @@ class Nodes {
   std::map<std::pair<std::string, std::string>, OfUser> of_users_;  // by user and password
   bool map_is_told_ = false;
   uint64_t learned_revision_ = 0;
-  int64_t ticked_ns_;
-  std::map<std::string, int64_t> last_report_ns_;  // of a node that made trouble
+  MonoTime ticked_at_;
+  std::map<std::string, MonoTime> last_report_at_;  // of a node that made trouble
 };
 
 }  // namespace holdfast

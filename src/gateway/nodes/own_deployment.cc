@@ -40,7 +40,7 @@ bool OwnDeployment::may_take(Identity other) const {
   constexpr int64_t kMarginMs = 5000;
   if (identity_ == 0 || other == identity_) return true;
   const int64_t patience_ms = 2 * options_.cluster_failure_timeout_ms + kMarginMs;
-  return continues(identity_, other) && clock_.mono_ns() - primary_ns_ >= patience_ms * kNsPerMs;
+  return continues(identity_, other) && clock_.mono() - primary_at_ >= from_ms(patience_ms);
 }
 
 bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
@@ -88,7 +88,7 @@ bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
 }
 
 void OwnDeployment::refuse(const std::string& address, Identity other) {
-  refused_[other] = clock_.mono_ns();
+  refused_[other] = clock_.mono();
   std::string why = fmt::format(
       "the server at {} is not used, because it has the data of another deployment ({}) than this "
       "gateway's ({:016x}). Check its address and its data.dir",
@@ -101,18 +101,18 @@ void OwnDeployment::refuse(const std::string& address, Identity other) {
 
 bool OwnDeployment::has_refused(Identity other) const {
   const auto found = refused_.find(other);
-  return found != refused_.end() && clock_.mono_ns() - found->second < 60 * kNsPerSecond;
+  return found != refused_.end() && clock_.mono() - found->second < 60s;
 }
 
 void OwnDeployment::note_refusal(std::string why) {
   refusal_ = std::move(why);
-  refused_ns_ = clock_.mono_ns();
-  if (logged_.may_say(refusal_, refused_ns_)) log_warning(refusal_);
+  refused_at_ = clock_.mono();
+  if (logged_.may_say(refusal_, refused_at_)) log_warning(refusal_);
 }
 
 std::string_view OwnDeployment::refusal() const {
-  constexpr int64_t kRecentNs = 3 * kNsPerSecond;
-  return clock_.mono_ns() - refused_ns_ < kRecentNs ? refusal_ : std::string_view();
+  constexpr Duration kRecentTime = 3s;
+  return clock_.mono() - refused_at_ < kRecentTime ? refusal_ : std::string_view();
 }
 
 }  // namespace holdfast

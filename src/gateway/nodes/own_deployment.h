@@ -38,7 +38,7 @@ class OwnDeployment {
   }
 
   // The seeds have named a primary.
-  void note_primary() { primary_ns_ = clock_.mono_ns(); }
+  void note_primary() { primary_at_ = clock_.mono(); }
   void note_all_seeds_tried() { has_tried_seeds_ = true; }
   // Whether the user "default" may send GATEWAY ACCEPT, as the node that was met last has said.
   bool default_may_accept() const { return default_may_accept_; }
@@ -68,10 +68,10 @@ class OwnDeployment {
   bool has_secret_ = false;  // Some node has proved this gateway's secret.
   bool has_tried_seeds_ = false;
   bool default_may_accept_ = false;
-  int64_t primary_ns_ = 0;               // when the deployment was last seen to have one
-  std::map<Identity, int64_t> refused_;  // and when
+  MonoTime primary_at_;                   // when the deployment was last seen to have one
+  std::map<Identity, MonoTime> refused_;  // and when
   std::string refusal_;
-  int64_t refused_ns_ = 0;
+  MonoTime refused_at_;
   Seldom logged_;
 };
 

@@ -38,18 +38,18 @@ void SharedLinks::keep_spare(const GatewayNode& node, std::unique_ptr<Backend> b
   HF_ASSERT(backend->address() == node.address);
   const LinkKind kind{backend->protocol(), backend->database()};
   backend->mute();
-  links(node, kind).spares.push_back({std::move(backend), context_.reactor.clock().mono_ns()});
+  links(node, kind).spares.push_back({std::move(backend), context_.reactor.clock().mono()});
 }
 
 void SharedLinks::drop_pooled(const Backend& backend) {
   for (Links* links : all_) links->pool->drop(backend);
 }
 
-void SharedLinks::close_idle(int64_t now_ns) {
+void SharedLinks::close_idle(MonoTime now) {
   for (Links* links : all_) {
-    links->pool->close_idle(now_ns);
+    links->pool->close_idle(now);
     std::deque<Spare>& spares = links->spares;
-    while (!spares.empty() && now_ns - spares.front().since_ns >= LinkPool::kIdleNs) {
+    while (!spares.empty() && now - spares.front().since >= LinkPool::kIdleTime) {
       spares.pop_front();
     }
   }

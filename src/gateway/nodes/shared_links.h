@@ -12,6 +12,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/backend.h"
 #include "gateway/nodes/link_pool.h"
 #include "gateway/nodes/topology.h"
@@ -54,13 +55,13 @@ class SharedLinks {
   // Closes the connection if it is a pool's. Not within one of its callbacks.
   void drop_pooled(const Backend& backend);
   // Closes the spare connections, and those of pools, that have not been used for a while.
-  void close_idle(int64_t now_ns);
+  void close_idle(MonoTime now);
   bool is_idle() const;
 
  private:
   struct Spare {
     std::unique_ptr<Backend> backend;
-    int64_t since_ns;
+    MonoTime since;
   };
   struct Links {
     std::vector<std::unique_ptr<Backend>> usual;

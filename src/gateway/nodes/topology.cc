@@ -116,7 +116,7 @@ void Topology::find_primaries() {
     } else if (!node->primary) {
       node->primary = true;
       node->first_slot = static_cast<SlotId>(slot);
-      node->retired_ns = 0;
+      node->retired_at = {};
       primaries_.push_back(node);
     }
   }

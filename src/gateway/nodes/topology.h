@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/types.h"
 #include "gateway/nodes/backend.h"
 #include "replica/cluster_map.h"
@@ -37,8 +38,8 @@ struct GatewayNode {
   bool leads = false;            // a shard, by the map, which may be a device
   bool coordinates = false;      // it is no storage node, but is sent operators' commands
   SlotId first_slot = 0;         // of those that it serves
-  int64_t retired_ns = 0;        // since when it serves none, with commands on its connections
-  int64_t unreachable_ns = 0;    // when a subscriber last tried it; 0: the last attempt succeeded
+  MonoTime retired_at = {};      // since when it serves none, with commands on its connections
+  MonoTime unreachable_at = {};  // when a subscriber last tried it; 0: the last attempt succeeded
   uint64_t lost_fences = 0;      // how often GATEWAY FENCE may not have reached it
   std::unique_ptr<Backend> own;  // see Nodes::own_link
 };

@@ -16,15 +16,15 @@ namespace holdfast {
 namespace {
 
 // A node that had a command that waits for so long had taken it: no connecting takes as long.
-constexpr int64_t kTakenNs = 2 * kNsPerSecond;
+constexpr Duration kTakenTime = 2s;
 
 constexpr std::string_view kHeld =
     " a primary was replaced because it computed for cluster.busy_timeout_ms, probably at this "
     "request";
 
 // Nodes have a copy of the map, so `status` and `backup` need not wait for lost coordinators.
-bool node_answers_instead(const NodeCall& call, int64_t now_ns) {
-  return call.addressee == Addressee::kAnyMap && now_ns - call.started_ns > 300 * kNsPerMs;
+bool node_answers_instead(const NodeCall& call, MonoTime now) {
+  return call.addressee == Addressee::kAnyMap && now - call.started_at > 300ms;
 }
 
 // What the client gets for the first piece of EXEC's answer. The answers to queued commands that
@@ -115,7 +115,7 @@ NodeCall& Delivery::take_call() {
   NodeCall& call = *nodes_.context.calls.take();
   call.sink = this;
   call.sequence = next_sequence_++;
-  call.started_ns = call.sent_ns = now_ns_;
+  call.started_at = call.sent_at = now_;
   call.silent = !client_.wants_reply();
   call.command = client_.last_command;
   if (const ClientTracking* tracking = client_.tracking.get(); tracking && tracking->caching) {
@@ -207,7 +207,7 @@ inline GatewayNode* Delivery::node_for(const NodeCall& call) {
 // False: it cannot go now, and call.why says so. `bytes` may not be the call's own.
 bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   Topology& topology = nodes_.topology;
-  if (node_answers_instead(call, now_ns_)) {
+  if (node_answers_instead(call, now_)) {
     call.addressee = Addressee::kNode;
     call.hint.clear();
   }
@@ -220,7 +220,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
     return false;
   }
   Backend& backend = link_for(call, *node);
-  if (!backend.may_send(now_ns_)) {
+  if (!backend.may_send(now_)) {
     if (to_coordinator) topology.try_coordinator({});
     call.why = std::string(kUnreachableNode) + node->address + ": it cannot be reached";
     return false;
@@ -238,7 +238,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   }
   if (!is_named_ && backend.turns_away()) sent_unnamed_ = true;
   last_sent_ = &backend;
-  call.sent_ns = now_ns_;
+  call.sent_at = now_;
   call.suspicion = Suspicion::kNone;
   ++in_flight_;
   return true;
@@ -285,7 +285,10 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
       call.reply.empty()) {
     of_exec = begin_exec_answer(call, piece, client_.reply.protocol());
     piece = of_exec;
-    if (call.watched()) unwatched_ns_ = unwatched_holds_ = 0;
+    if (call.watched()) {
+      unwatched_at_ = {};
+      unwatched_holds_ = 0;
+    }
   }
   const uint64_t of_this = replies_.take_piece(call, piece);
   constexpr uint64_t kRecentAnswers = 16;
@@ -308,8 +311,8 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
 void Delivery::record(const NodeCall& call) {
   if (call.command == nullptr || call.part_of != nullptr) return;
   CallStats& calls = client_.front.stats().calls;
-  const int64_t took_ns = std::max<int64_t>(0, call.answered_ns - call.started_ns);
-  calls.ran(*call.command, static_cast<uint64_t>(took_ns));
+  const Duration took = std::max(Duration(), call.answered_at - call.started_at);
+  calls.ran(*call.command, took);
   if (call.failed()) ++calls.of(*call.command).failed;
 }
 
@@ -329,7 +332,7 @@ void Delivery::land() {
   if (in_flight_ > 0 || client_.closing()) return;
   if (nodes_.trial.of == this) [[unlikely]] {
     nodes_.trial.of = nullptr;
-    if (waiting_.empty()) nodes_.trial.passed_ns = nodes_.clock().mono_ns();
+    if (waiting_.empty()) nodes_.trial.passed_at = nodes_.clock().mono();
   }
   if (waiting_.empty()) links_.unwatch_if_due();
   const bool held = waiting_.empty() && std::exchange(alone_, false);
@@ -356,15 +359,15 @@ void Delivery::answer_unwatched(NodeCall& call) {
 // Null makes the client start again, which is the retry of such an EXEC. Like any retry, it ends
 // after gateway.retry_ms, or the client would go on for ever and never learn the reason.
 void Delivery::refuse_watched(NodeCall& call, std::string_view why) {
-  const int64_t limit_ns = nodes_.options().gateway_retry_ms * kNsPerMs;
-  const bool starts_again = unwatched_ns_ != 0 && call.started_ns - unwatched_ns_ <= limit_ns;
-  unwatched_ns_ = nodes_.clock().mono_ns();
-  if (!starts_again) first_unwatched_ns_ = unwatched_ns_;
-  if (unwatched_ns_ - first_unwatched_ns_ <= limit_ns || has_error_code(why, {"MOVED", "ASK"})) {
+  const Duration limit = from_ms(nodes_.options().gateway_retry_ms);
+  const bool starts_again = unwatched_at_ != MonoTime() && call.started_at - unwatched_at_ <= limit;
+  unwatched_at_ = nodes_.clock().mono();
+  if (!starts_again) first_unwatched_at_ = unwatched_at_;
+  if (unwatched_at_ - first_unwatched_at_ <= limit || has_error_code(why, {"MOVED", "ASK"})) {
     return answer_unwatched(call);
   }
   ++nodes_.context.stats.given_up;
-  unwatched_ns_ = 0;
+  unwatched_at_ = {};
   links_.unwatch_later();
   call.watching = Watching::kSkipped;
   answer_instead(call, "-" + std::string(why) + "\r\n");
@@ -374,12 +377,12 @@ void Delivery::refuse_watched(NodeCall& call, std::string_view why) {
 
 void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why) {
   HF_ASSERT(call.backend == nullptr && !call.done());
-  const int64_t now_ns = nodes_.clock().mono_ns();
-  const bool waited = call.apart() && now_ns - call.sent_ns > kTakenNs;
+  const MonoTime now = nodes_.clock().mono();
+  const bool waited = call.apart() && now - call.sent_at > kTakenTime;
   if (kind == RefusalKind::kApart) {
-    call.refused_ns = 0;
-  } else if (call.refused_ns == 0 || waited) {
-    call.refused_ns = now_ns;
+    call.refused_at = {};
+  } else if (call.refused_at == MonoTime() || waited) {
+    call.refused_at = now;
   }
   replies_.forget(call);
   call.refused = kind;
@@ -395,7 +398,7 @@ void Delivery::send_to_primary(NodeCall& call, bool is_unreachable) {
   ++nodes_.context.stats.sent_to_primary;
   const bool is_still_chosen = nearest_generation_ == nodes_.nearest.generation();
   if (const GatewayNode* node = node_for(call); node && is_unreachable && is_still_chosen) {
-    nodes_.nearest.avoid(*node, nodes_.clock().mono_ns());
+    nodes_.nearest.avoid(*node, nodes_.clock().mono());
   }
   wait_for_retry(call, RefusalKind::kMoved, errors::kNotServed);
   land();
@@ -485,12 +488,12 @@ void Delivery::end_lost_script(NodeCall& call) {
 // Counts an attempt that has failed. A request that is to blame holds two nodes at most unless it
 // looks quick or follows WATCH, so those that only stood beside it stay below their own bound.
 bool Delivery::has_held_too_often(NodeCall& call) {
-  const int64_t limit_ns = nodes_.options().cluster_busy_timeout_ms * kNsPerMs;
-  if (limit_ns == 0 || call.blocks()) return false;
-  const int64_t waited_ns = nodes_.clock().mono_ns() - call.sent_ns;
+  const Duration limit = from_ms(nodes_.options().cluster_busy_timeout_ms);
+  if (limit == 0s || call.blocks()) return false;
+  const Duration time_waited = nodes_.clock().mono() - call.sent_at;
   // A second hold must not use up the time for retries of those that wait behind it.
-  if (waited_ns >= limit_ns / 2) call.refused_ns = 0;
-  if (call.suspicion == Suspicion::kNone && waited_ns < limit_ns) return false;
+  if (time_waited >= limit / 2) call.refused_at = {};
+  if (call.suspicion == Suspicion::kNone && time_waited < limit) return false;
   call.holds = call.watched() ? ++unwatched_holds_ : static_cast<uint8_t>(call.holds + 1);
   if (call.suspicion == Suspicion::kAlone || call.holds >= kMostHolds) return true;
   if (call.watched()) return false;
@@ -537,7 +540,7 @@ bool Delivery::read_too_early(NodeCall& done) {
   });
   if (!overtook) return false;
   done.error = CallError::kNone;
-  done.refused_ns = 0;  // its own time for retries begins when the other's is over
+  done.refused_at = {};  // its own time for retries begins when the other's is over
   wait_for_retry(done, done.at_nearest ? RefusalKind::kMoved : RefusalKind::kLater,
                  "TRYAGAIN An earlier command is still to be carried out");
   return true;
@@ -578,13 +581,12 @@ void Delivery::give_up(NodeCall& call) {
 }
 
 // False: it still has to wait.
-bool Delivery::resend(NodeCall& call, int64_t now_ns) {
+bool Delivery::resend(NodeCall& call, MonoTime now) {
   const bool turned_away = call.refused == RefusalKind::kApart;
-  const int64_t limit_ns = nodes_.options().gateway_retry_ms * kNsPerMs;
+  const Duration limit = from_ms(nodes_.options().gateway_retry_ms);
   // Even with no time for retries, a read gets from the nearest copy to the primary.
-  const bool has_time =
-      now_ns - call.refused_ns <= limit_ns ||
-      (reads_nearest() && call.attempts == 0 && call.refused == RefusalKind::kMoved);
+  const bool has_time = now - call.refused_at <= limit || (reads_nearest() && call.attempts == 0 &&
+                                                           call.refused == RefusalKind::kMoved);
   const bool is_late = !turned_away && (call.fails_fast || !has_time);
   if (call.overtaken || is_late) {
     if (call.lost()) {
@@ -601,12 +603,12 @@ bool Delivery::resend(NodeCall& call, int64_t now_ns) {
   WireBytes bytes = std::move(call.bytes);
   std::string why = call.why, shorter;
   if (call.blocks() && call.command != nullptr) {
-    shorter = with_time_left(*call.command, bytes.view(), (now_ns - call.sent_ns) / kNsPerMs);
+    shorter = with_time_left(*call.command, bytes.view(), (now - call.sent_at) / 1ms);
   }
   if (try_send(call, shorter.empty() ? bytes.view() : shorter)) return true;
   call.bytes = std::move(bytes);
   if (turned_away) {
-    call.refused_ns = now_ns;
+    call.refused_at = now;
   } else {
     call.why = std::move(why);  // The node's own reason says more.
   }
@@ -621,17 +623,17 @@ bool Delivery::begin_trial() {
   Nodes::Trial& trial = nodes_.trial;
   if (trial.of == nullptr || trial.of->in_flight_ == 0 || trial.of->client_.closing()) {
     trial.of = this;
-    trial.began_ns = now_ns_;
+    trial.began_at = now_;
     return true;
   }
-  const int64_t from_ns = now_ns_ - trial.began_ns > kTakenNs ? now_ns_ : trial.passed_ns;
-  for (NodeCall* call : waiting_) call->refused_ns = std::max(call->refused_ns, from_ns);
+  const MonoTime from = now_ - trial.began_at > kTakenTime ? now_ : trial.passed_at;
+  for (NodeCall* call : waiting_) call->refused_at = std::max(call->refused_at, from);
   return false;
 }
 
-void Delivery::retry(int64_t now_ns) {
+void Delivery::retry(MonoTime now) {
   HF_ASSERT(waits_for_retry());  // G2
-  now_ns_ = now_ns;
+  now_ = now;
   const auto suspects = std::ranges::count(waiting_, Suspicion::kAmongOthers, &NodeCall::earlier);
   if (suspects > 0 && !begin_trial()) return;
   std::vector<NodeCall*> calls = std::exchange(waiting_, {});
@@ -652,7 +654,7 @@ void Delivery::retry(int64_t now_ns) {
                                                : "";
     const bool behind = before != sent.end() && before->second != to;
     last_sent_ = nullptr;
-    if (behind || !resend(*call, now_ns)) {
+    if (behind || !resend(*call, now)) {
       kept.push_back(call);
       sent[slot] = nowhere;
     } else if (last_sent_ != nullptr) {

@@ -25,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "gateway/nodes/nodes.h"
 #include "gateway/session/own_links.h"
 #include "gateway/session/reply_queue.h"
@@ -92,8 +93,8 @@ class Delivery final : public ReplySink {
   void count_request(uint64_t bytes);
 
   // --- sending ---
-  void set_time(int64_t now_ns) { now_ns_ = now_ns; }  // when the input at hand was read
-  int64_t time_ns() const { return now_ns_; }
+  void set_time(MonoTime now) { now_ = now; }  // when the input at hand was read
+  MonoTime input_time() const { return now_; }
   NodeCall& take_call();
   // Gives a write the number by which the shard of its keys knows it again.
   void number_write(NodeCall& call);
@@ -107,7 +108,7 @@ class Delivery final : public ReplySink {
   bool waits_for_retry() const { return in_flight_ == 0 && !waiting_.empty(); }
   // All that waits has been redirected, or needs no pause for another reason.
   bool may_retry_at_once() const;
-  void retry(int64_t now_ns);
+  void retry(MonoTime now);
 
   // Counts a call that has its whole answer.
   void record(const NodeCall& call);
@@ -141,7 +142,7 @@ class Delivery final : public ReplySink {
   void settle(NodeCall& call);
   void land();
   void wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why);
-  bool resend(NodeCall& call, int64_t now_ns);
+  bool resend(NodeCall& call, MonoTime now);
   void give_up(NodeCall& call);
   void answer_instead(NodeCall& call, const std::string& reply);
   void answer_unwatched(NodeCall& call);
@@ -160,7 +161,7 @@ class Delivery final : public ReplySink {
   ReplyQueue& replies_;
   OwnLinks& links_;
   Owner& owner_;
-  int64_t now_ns_ = 0;
+  MonoTime now_;
 
   size_t in_flight_ = 0;              // calls at backends
   std::vector<NodeCall*> waiting_;    // refused or lost ones
@@ -171,7 +172,7 @@ class Delivery final : public ReplySink {
 
   // When the last and the first of a row of EXECs after WATCH were refused; 0: there is no such
   // row.
-  int64_t unwatched_ns_ = 0, first_unwatched_ns_ = 0;
+  MonoTime unwatched_at_, first_unwatched_at_;
   uint8_t unwatched_holds_ = 0;  // NodeCall::holds of such EXECs, which the client itself repeats
 
   uint64_t next_sequence_ = 1;

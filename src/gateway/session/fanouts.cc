@@ -102,7 +102,7 @@ void Fanouts::ask_within(Fanout& fanout, const std::vector<SlotRange>& slots) {
 void Fanouts::on_all_parts(Fanout& fanout) {
   HF_ASSERT(std::ranges::all_of(fanout.parts, &NodeCall::done));
   NodeCall& whole = *fanout.whole;
-  whole.answered_ns = fanout.parts.back()->answered_ns;
+  whole.answered_at = fanout.parts.back()->answered_at;
   std::vector<std::string_view> answers;
   for (const NodeCall* each : fanout.parts) answers.emplace_back(each->reply);
   std::vector<SlotRange> elsewhere;

@@ -24,11 +24,11 @@ class FunctionReaches {
   static constexpr size_t kMaxNameBytes = 256;
 
   // Returns nothing if there is no answer that still holds.
-  std::optional<KeyReach> find(std::string_view function, int64_t now_ns) const {
+  std::optional<KeyReach> find(std::string_view function, MonoTime now) const {
     const auto found = answers_.find(function);
     if (found == answers_.end()) return std::nullopt;
     const Answer& answer = found->second;
-    const bool holds = now_ns - answer.given_ns < kHoldsNs &&
+    const bool holds = now - answer.given_at < kHoldsTime &&
                        (answer.pipeline == pipeline_ || answer.reach == KeyReach::kAny);
     return holds ? std::optional(answer.reach) : std::nullopt;
   }
@@ -37,21 +37,21 @@ class FunctionReaches {
     const auto found = answers_.find(function);
     return found != answers_.end() && found->second.reach != KeyReach::kAny;
   }
-  void note(std::string_view function, KeyReach reach, int64_t now_ns) {
+  void note(std::string_view function, KeyReach reach, MonoTime now) {
     if (answers_.size() == kMaxFunctions && !answers_.contains(function)) answers_.clear();
-    answers_[std::string(function)] = {reach, pipeline_, now_ns};
+    answers_[std::string(function)] = {reach, pipeline_, now};
   }
   // A new pipeline begins, or a library may have changed.
   void outdate() { ++pipeline_; }
 
  private:
   static constexpr size_t kMaxFunctions = 128;
-  static constexpr int64_t kHoldsNs = kNsPerSecond;  // Some clients never pause.
+  static constexpr Duration kHoldsTime = 1s;  // Some clients never pause.
 
   struct Answer {
     KeyReach reach = KeyReach::kAny;
     uint64_t pipeline = 0;
-    int64_t given_ns = 0;
+    MonoTime given_at = {};
   };
   std::map<std::string, Answer, std::less<>> answers_;
   uint64_t pipeline_ = 0;

@@ -186,10 +186,10 @@ std::string OwnLinks::tracking_command() const {
 
 void OwnLinks::listen_everywhere() {
   if (client_.closing() || (client_.tracking == nullptr && !client_.monitor)) return;
-  const int64_t now_ns = nodes_.clock().mono_ns();
+  const MonoTime now = nodes_.clock().mono();
   for (GatewayNode* node : nodes_.topology.primaries()) {
-    if (client_.tracking != nullptr) to(*node).open(now_ns);
-    if (client_.monitor) to(*node, LinkUse::kMonitor).open(now_ns);
+    if (client_.tracking != nullptr) to(*node).open(now);
+    if (client_.monitor) to(*node, LinkUse::kMonitor).open(now);
   }
 }
 

@@ -185,10 +185,10 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
 bool GatewaySession::awaits_subscribers(const ClientRequest& request) {
   const bool publishes = request.command->has(kPubSub) && request.command->has(kMayReplicate);
   if (!publishes && request.plan->trait != Trait::kCountsSubscribers) return false;
-  if (unheard_since_ns_ == 0) unheard_since_ns_ = nodes.clock().mono_ns();
+  if (unheard_since_ == MonoTime()) unheard_since_ = nodes.clock().mono();
   const auto channel = publishes ? std::optional(request.args[1]) : std::nullopt;
-  if (gateway.is_about_to_hear(channel, unheard_since_ns_)) return true;
-  unheard_since_ns_ = 0;
+  if (gateway.is_about_to_hear(channel, unheard_since_)) return true;
+  unheard_since_ = {};
   return false;
 }
 
@@ -198,10 +198,10 @@ GatewaySession::Verdict GatewaySession::await_map(const ClientRequest& request) 
   const bool needs_map = plan.needs_map || (request.queued && plan.goes_by_keys());
   if ((plan.needs_shape && !nodes.knows_shape()) ||
       (needs_map && nodes.topology.map().shards.empty())) {
-    const int64_t now_ns = nodes.clock().mono_ns();
-    if (mapless_since_ns_ == 0) mapless_since_ns_ = now_ns;
-    if (now_ns - mapless_since_ns_ <= nodes.options().gateway_retry_ms * kNsPerMs) return hold();
-    mapless_since_ns_ = 0;
+    const MonoTime now = nodes.clock().mono();
+    if (mapless_since_ == MonoTime()) mapless_since_ = now;
+    if (now - mapless_since_ <= from_ms(nodes.options().gateway_retry_ms)) return hold();
+    mapless_since_ = {};
     ++nodes.context.stats.given_up;
     refuse_as_told(request, errors::kNotServed);
     return Verdict::kAnswered;
@@ -331,7 +331,7 @@ void GatewaySession::run_here(const ClientRequest& request) {
     calls.count_error(to.last_error_code());
   };
   replies.answer(run, &command);
-  if (!login || !login->verdict.empty()) calls.ran(command, 0);
+  if (!login || !login->verdict.empty()) calls.ran(command, 0s);
 }
 
 bool GatewaySession::apply_here(const ClientRequest& request) {

@@ -75,7 +75,7 @@ size_t GatewaySession::process(std::string_view input) {
 
 size_t GatewaySession::run_requests(std::string_view input) {
   std::vector<std::string_view>& args = gateway.args();
-  delivery.set_time(nodes.clock().mono_ns());
+  delivery.set_time(nodes.clock().mono());
   last_active_ms_ = nodes.clock().wall_ms();
   parser_.forget_inline();
   size_t used = 0;

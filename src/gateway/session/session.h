@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "base/budget.h"
+#include "base/clock.h"
 #include "gateway/other_gateways.h"
 #include "gateway/session/function_reaches.h"
 #include "gateway/session/queued_transaction.h"
@@ -189,15 +190,15 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   std::string encoded_;                  // a request that cannot go on as it came
   std::vector<std::string_view> words_;  // of such a request, if they have changed
   std::string_view input_behind_;
-  size_t steps_bytes_ = 0;        // of the request in the buffer that runs in steps
-  uint64_t generation_ = 0;       // of the topology, when something was sent last
-  int64_t mapless_since_ns_ = 0;  // The next request has waited for a map; 0: it has not.
-  int64_t unheard_since_ns_ = 0;  // The next request has waited for subscribers; 0: it has not.
-  bool held_ = false;             // It waits for release().
-  bool blocks_ = false;           // The last request may wait for others.
-  bool adds_to_flood_ = false;    // The request at hand publishes to a flooded subscriber.
-  bool has_backlog_ = false;      // Some input was left when requests last ran.
-  bool ends_ = false;             // see close_when_answered()
+  size_t steps_bytes_ = 0;      // of the request in the buffer that runs in steps
+  uint64_t generation_ = 0;     // of the topology, when something was sent last
+  MonoTime mapless_since_;      // The next request has waited for a map; 0: it has not.
+  MonoTime unheard_since_;      // The next request has waited for subscribers; 0: it has not.
+  bool held_ = false;           // It waits for release().
+  bool blocks_ = false;         // The last request may wait for others.
+  bool adds_to_flood_ = false;  // The request at hand publishes to a flooded subscriber.
+  bool has_backlog_ = false;    // Some input was left when requests last ran.
+  bool ends_ = false;           // see close_when_answered()
 };
 
 }  // namespace holdfast

@@ -18,9 +18,9 @@ namespace {
 constexpr std::string_view kOn[] = {"subscribe", "psubscribe", "ssubscribe"};
 constexpr std::string_view kOff[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
 
-constexpr int64_t kAgainMs = 20;
+constexpr Duration kAgain = 20ms;
 // So long, SUBSCRIBE waits for a node that serves nothing, and PUBLISH for a SUBSCRIBE.
-constexpr int64_t kMomentNs = 200 * kNsPerMs;
+constexpr Duration kMoment = 200ms;
 
 uint64_t max_held_bytes(const Options& options) {
   constexpr uint64_t kLeast = 32 << 20;
@@ -63,14 +63,14 @@ bool Subscriber::matters(const Link& link) const {
   if (!link.run_id.empty()) return link.serves;
   const GatewayNode& node = *link.node;
   // Seeds do not say which nodes are down.
-  const bool is_down = node.down || (!nodes_.map_is_told() && node.unreachable_ns != 0 &&
+  const bool is_down = node.down || (!nodes_.map_is_told() && node.unreachable_at != MonoTime() &&
                                      &node != nodes_.topology.hub());
   return &node == relay_ || (node.primary && !is_down && !link.has_resigned);
 }
 
 void Subscriber::ask(Kind kind, CommandArgs names) {
   HF_ASSERT(asked_.empty());
-  asked_ns_ = nodes_.clock().mono_ns();
+  asked_at_ = nodes_.clock().mono();
   for (const std::string_view name : names) asked_.emplace(kind, name);
   look();
   for (const auto& [number, link] : links_) {
@@ -80,7 +80,7 @@ void Subscriber::ask(Kind kind, CommandArgs names) {
 }
 
 bool Subscriber::is_ready() const {
-  const bool is_patient = nodes_.clock().mono_ns() - asked_ns_ < kMomentNs;
+  const bool is_patient = nodes_.clock().mono() - asked_at_ < kMoment;
   if (!is_patient && is_of_sentinel()) return true;
   bool has_source = false;
   for (const auto& [number, link] : links_) {
@@ -90,18 +90,18 @@ bool Subscriber::is_ready() const {
     has_source = has_source || (is_open && is_needed && matters(*link));
     if (is_open || !is_needed || link->state == Link::State::kTwin) continue;
     if (matters(*link) ||
-        (is_patient && !link->backend->closed() && link->node->unreachable_ns == 0))
+        (is_patient && !link->backend->closed() && link->node->unreachable_at == MonoTime()))
       return false;
   }
   return has_source;
 }
 
 bool Subscriber::is_late() const {
-  return nodes_.clock().mono_ns() - asked_ns_ >= nodes_.options().gateway_retry_ms * kNsPerMs;
+  return nodes_.clock().mono() - asked_at_ >= from_ms(nodes_.options().gateway_retry_ms);
 }
 
-bool Subscriber::is_about_to_hear(std::optional<std::string_view> channel, int64_t by_ns) const {
-  if (asked_ns_ > by_ns || nodes_.clock().mono_ns() - asked_ns_ >= kMomentNs) return false;
+bool Subscriber::is_about_to_hear(std::optional<std::string_view> channel, MonoTime by) const {
+  if (asked_at_ > by || nodes_.clock().mono() - asked_at_ >= kMoment) return false;
   return std::ranges::any_of(asked_, [channel](const Name& name) {
     if (!channel) return true;
     return name.first == Kind::kPattern ? glob_match(name.second, *channel)
@@ -153,10 +153,10 @@ void Subscriber::update(Link& link) {
   };
   const bool is_deaf = !link.has_all() && link.state != Link::State::kTwin &&
                        std::ranges::any_of(names_, is_lacking);
-  if (is_deaf && link.deaf_since_ns == 0) link.deaf_since_ns = nodes_.clock().mono_ns();
-  const bool was_deaf = link.deaf_since_ns != 0 && link.state != Link::State::kTwin;
-  if (was_deaf && (matters(link) || link.served_until_ns > link.deaf_since_ns)) close(link);
-  if (!is_deaf) link.deaf_since_ns = 0;
+  if (is_deaf && link.deaf_since == MonoTime()) link.deaf_since = nodes_.clock().mono();
+  const bool was_deaf = link.deaf_since != MonoTime() && link.state != Link::State::kTwin;
+  if (was_deaf && (matters(link) || link.served_until > link.deaf_since)) close(link);
+  if (!is_deaf) link.deaf_since = {};
 }
 
 void Subscriber::close(const Link& link) {
@@ -171,7 +171,7 @@ void Subscriber::close(const Link& link) {
 void Subscriber::look() {
   if (client_.closing()) return;
   Topology& topology = nodes_.topology;
-  const int64_t now_ns = nodes_.clock().mono_ns();
+  const MonoTime now = nodes_.clock().mono();
   for (GatewayNode* node : topology.primaries()) add_link(*node);
   if (relay_ != nullptr) {
     add_link(*relay_);
@@ -183,12 +183,12 @@ void Subscriber::look() {
   for (const auto& [number, link] : links_) {
     if (!link->node->primary) link->has_resigned = false;
     const bool is_named = told_.contains(number) || link->node->id != 0 || matters(*link);
-    if (link->state == Link::State::kDown && is_named) connect(*link, now_ns);
+    if (link->state == Link::State::kDown && is_named) connect(*link, now);
     if (moved && relay_ != nullptr) place_all(*link);  // A shard channel may belong elsewhere.
     update(*link);
   }
-  const int64_t patience_ns = std::max(nodes_.options().gateway_retry_ms * kNsPerMs, kNsPerSecond);
-  if (!fences_.empty() && now_ns - fences_.begin()->second.since_ns > patience_ns) {
+  const Duration patience = std::max<Duration>(from_ms(nodes_.options().gateway_retry_ms), 1s);
+  if (!fences_.empty() && now - fences_.begin()->second.since > patience) {
     client_.close_after_reply();
   }
   if (asked_.empty()) return;
@@ -198,7 +198,7 @@ void Subscriber::look() {
 
 void Subscriber::look_soon() {
   if (std::exchange(looks_soon_, true)) return;
-  nodes_.context.reactor.run_after(kAgainMs, lifetime_.guard([this] {
+  nodes_.context.reactor.run_after(kAgain, lifetime_.guard([this] {
     looks_soon_ = false;
     look();
   }));
@@ -218,17 +218,17 @@ void Subscriber::add_link(GatewayNode& node) {
 }
 
 // While a node is down, one subscriber at a time finds out whether it is back.
-void Subscriber::connect(Link& link, int64_t now_ns) {
-  int64_t& tried_ns = link.node->unreachable_ns;
+void Subscriber::connect(Link& link, MonoTime now) {
+  MonoTime& tried_at = link.node->unreachable_at;
   if (!link.backend->closed()) return;
   look_soon();
-  if (tried_ns != 0 && now_ns - tried_ns < kAgainMs * kNsPerMs) return;
-  if (tried_ns != 0) tried_ns = now_ns;
-  link.backend->open(now_ns);
+  if (tried_at != MonoTime() && now - tried_at < kAgain) return;
+  if (tried_at != MonoTime()) tried_at = now;
+  link.backend->open(now);
 }
 
 void Subscriber::on_ready(Link& link) {
-  link.node->unreachable_ns = 0;
+  link.node->unreachable_at = {};
   link.state = Link::State::kGreeting;
   if (relay_ != nullptr || !link.backend->has_features()) return open(link);
   link.backend->ask(encode_command({"GATEWAY", "LISTEN"}), {});  // on_source() goes on.
@@ -254,7 +254,7 @@ void Subscriber::on_break(Link& link) {
   const bool mattered = link.state == Link::State::kOpen && matters(link);
   const auto is_the_clients = [this](const auto& placed) { return names_.contains(placed.first); };
   if (mattered && std::ranges::any_of(link.placed, is_the_clients)) close(link);
-  if (link.state == Link::State::kDown) link.node->unreachable_ns = nodes_.clock().mono_ns();
+  if (link.state == Link::State::kDown) link.node->unreachable_at = nodes_.clock().mono();
   if (!link.run_id.empty()) link.has_resigned = !link.serves;
   const bool was_original = link.state == Link::State::kOpen;
   const std::string run_id = std::exchange(link.run_id, {});
@@ -308,7 +308,7 @@ void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
   const bool served = std::exchange(link.serves, idle_ms == 0);
   link.run_id = run_id.text;
   link.has_resigned = false;
-  if (idle_ms >= 0) link.served_until_ns = nodes_.clock().mono_ns() - idle_ms * kNsPerMs;
+  if (idle_ms >= 0) link.served_until = nodes_.clock().mono() - from_ms(idle_ms);
   told_ = {link.node->number};
   while (cursor.next(&address)) {
     const Result<Address> parsed = Address::parse(address.text);
@@ -332,7 +332,7 @@ void Subscriber::set_fence(Link& link, int64_t time_us) {
   const FenceId number{std::max(time_us, link.fence ? link.fence->first : 0), ++last_fence_};
   if (link.fence && fences_.at(*link.fence).held.empty()) fences_.erase(*link.fence);
   link.fence = number;
-  fences_[number].since_ns = nodes_.clock().mono_ns();
+  fences_[number].since = nodes_.clock().mono();
   for (const auto& [at, other] : links_) {
     if (other.get() == &link || other->state != Link::State::kOpen) continue;
     other->wanted = last_fence_;

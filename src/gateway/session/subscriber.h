@@ -30,6 +30,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "gateway/nodes/nodes.h"
 #include "gateway/session/own_links.h"
@@ -51,8 +52,8 @@ class Subscriber {
   // Every node that matters has confirmed what was asked for.
   bool is_ready() const;
   // Whether the client waits for a subscription that it has only just asked for, but no later than
-  // `by_ns`. If a channel is given, the subscription must match it.
-  bool is_about_to_hear(std::optional<std::string_view> channel, int64_t by_ns) const;
+  // `by`. If a channel is given, the subscription must match it.
+  bool is_about_to_hear(std::optional<std::string_view> channel, MonoTime by) const;
   // True if the client has what it asked for from now on. Otherwise it never will.
   bool accept();
   // Delivers the messages that have come before the client was told of its subscription.
@@ -76,11 +77,11 @@ class Subscriber {
     State state = State::kDown;
     std::map<Name, uint64_t> placed;  // with the number of each, which are confirmed in order
     uint64_t sent = 0, confirmed = 0;
-    int64_t deaf_since_ns = 0;  // 0: it is not deaf
+    MonoTime deaf_since = {};  // 0: it is not deaf
     // What the node has told on this connection; an empty ID if it has not.
     std::string run_id;
     bool serves = false;
-    int64_t served_until_ns = 0;
+    MonoTime served_until = {};
     bool has_resigned = false;     // It said so before it left, and the map may not know yet.
     std::optional<FenceId> fence;  // The last that it has set, until that is passed.
     // The numbers of the newest fences that want its answer, that it was asked for, and that it has
@@ -94,7 +95,7 @@ class Subscriber {
   bool belongs(const Name& name, const Link& link) const;
   bool matters(const Link& link) const;
   void add_link(GatewayNode& node);
-  void connect(Link& link, int64_t now_ns);
+  void connect(Link& link, MonoTime now);
   void on_ready(Link& link);
   void open(Link& link);
   void on_break(Link& link);
@@ -124,11 +125,11 @@ class Subscriber {
 
   std::set<Name> names_;  // that the client has
   std::set<Name> asked_;  // that it is waiting for
-  int64_t asked_ns_ = 0;
+  MonoTime asked_at_;
   std::vector<std::string> early_;  // messages that wait for the answer to that
 
   struct Fence {
-    int64_t since_ns = 0;
+    MonoTime since = {};
     std::vector<std::string> held;
   };
   std::map<FenceId, Fence> fences_;

@@ -28,8 +28,7 @@ CommitGuard::CommitGuard(const NodeSystem& system, NodeRole& role, SetAside& set
       role_(role),
       set_aside_(set_aside),
       hooks_(std::move(hooks)),
-      listens_until_ns_(reactor_.clock().mono_ns() + system.peers.max_retry_ms * kNsPerMs * 5 / 4) {
-}
+      listens_until_(reactor_.clock().mono() + from_ms(system.peers.max_retry_ms) * 5 / 4) {}
 
 void CommitGuard::connected(NodeId node) {
   std::erase_if(told_, [node](const auto& each) { return each.first.first == node; });
@@ -120,14 +119,14 @@ bool CommitGuard::may_follow(Shard& shard, const Message& message, bool forked) 
   Replica& replica = *shard.replica();
   const ReplicaCore& core = replica.core();
   const LogPosition own = replica.possible_commit();
-  listens_until_ns_ = 0;
+  listens_until_ = {};
   const auto* match = std::get_if<LogMatch>(&message.body);
   if (match != nullptr && message.epoch >= std::max(core.epoch(), own.epoch)) {
     forked = forked || lacks_entry(match->log, own);
     if (!forked) tell(shard, message.from.node, own);
   }
   if (forked && !mutant(Mutant::kCutCommitted)) {
-    if (core.leader() == message.from || !core.hears_leader(reactor_.clock().boot_ns())) {
+    if (core.leader() == message.from || !core.hears_leader(reactor_.clock().boot())) {
       yield(shard);
     } else if (message.epoch > core.epoch()) {
       replica.receive({shard.id(), 0, message.from, core.self(), Stale{message.epoch}});
@@ -147,8 +146,8 @@ bool CommitGuard::may_elect(const Shard& shard, const LogPosition& last) const {
   const auto is_there = [&](const Member& voter) {
     return voter == core.self() || role_.peering().peer(voter.node).up;
   };
-  const bool has_listened = reactor_.clock().mono_ns() >= listens_until_ns_ ||
-                            std::ranges::all_of(core.members(), is_there);
+  const bool has_listened =
+      reactor_.clock().mono() >= listens_until_ || std::ranges::all_of(core.members(), is_there);
   return has_listened && knows_more_than(last) == 0;
 }
 
@@ -173,10 +172,10 @@ void CommitGuard::yield(Shard& shard) {
 }
 
 void CommitGuard::set_aside(Shard& shard) {
-  constexpr int64_t kPollMs = 20;
+  static constexpr Duration kPollInterval = 20ms;
   HF_ASSERT(shard.replica()->is_absent() && !shard.serves());
   const auto again = [this, &shard] {
-    reactor_.run_after(kPollMs, lifetime_.guard([this, &shard] { set_aside(shard); }));
+    reactor_.run_after(kPollInterval, lifetime_.guard([this, &shard] { set_aside(shard); }));
   };
   if (shard.snapshots()->installing()) return hooks_.start_anew("a snapshot lacks commits");
   if (!shard.replica()->core().log_idle() || shard.applies()) return again();
@@ -212,7 +211,7 @@ std::vector<Problem> CommitGuard::problems() const {
   const Shard* shard = role_.shards().in_cluster() ? nullptr : hooks_.find(kElectedShard);
   if (shard == nullptr) return found;
   const ReplicaCore& core = shard->replica()->core();
-  if (core.hears_leader(reactor_.clock().boot_ns())) return found;
+  if (core.hears_leader(reactor_.clock().boot())) return found;
   for (const auto& [of, told] : told_) {
     if (!told.forked && !told.commit.further_than(core.last())) continue;
     found.push_back(

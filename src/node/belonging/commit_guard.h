@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "node/cluster/node_role.h"
 #include "replica/set_aside.h"
@@ -62,7 +63,7 @@ class CommitGuard {
   NodeRole& role_;
   SetAside& set_aside_;
   const Hooks hooks_;
-  int64_t listens_until_ns_;  // Until then, members that run may not have connected yet.
+  MonoTime listens_until_;  // Until then, members that run may not have connected yet.
   std::map<std::pair<NodeId, ShardId>, Told> told_;
   std::map<ShardId, std::shared_ptr<SetAside::Job>> yielding_;
   Lifetime lifetime_;

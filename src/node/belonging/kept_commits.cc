@@ -92,13 +92,13 @@ std::optional<KeptCommits::Positions> KeptCommits::current() const {
 }
 
 void KeptCommits::look() {
-  constexpr int64_t kWriteNs = 100 * kNsPerMs, kLookNs = 2 * kNsPerMs;
+  constexpr Duration kWriteTime = 100ms, kLookInterval = 2ms;
   if (writer_ == nullptr || writing_) return;
-  const int64_t now_ns = system_.reactor.clock().mono_ns();
-  if (now_ns < due_ns_) return;
+  const MonoTime now = system_.reactor.clock().mono();
+  if (now < due_) return;
   std::optional<Positions> positions = current();
   writing_ = positions && positions != kept_;
-  due_ns_ = now_ns + (writing_ ? kWriteNs : kLookNs);
+  due_ = now + (writing_ ? kWriteTime : kLookInterval);
   if (!positions || !writing_) return;
   kept_ = positions;
   writer_->write(0, in_blocks(encode(*positions)), [this](const Status& status) {

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "node/node_system.h"
 #include "replica/shard.h"
 
@@ -56,7 +57,7 @@ class KeptCommits {
   const Hooks hooks_;
   std::unique_ptr<File> file_;
   std::optional<Positions> kept_;  // It has no value unless the file is whole.
-  int64_t due_ns_ = 0;
+  MonoTime due_;
   bool writing_ = false;
   std::unique_ptr<BlockWriter> writer_;  // It goes first, so that no write completes afterwards.
 };

@@ -123,7 +123,7 @@ Status LabelKeeper::look(const Engine& engine) {
     deployment.node_is_nobody = is_nobody();
   }
   if (std::exchange(peering.has_obeyed, false)) order_founding();
-  if (peering.founds) peering.founds = system_.reactor.clock().mono_ns() < ordered_until_ns_;
+  if (peering.founds) peering.founds = system_.reactor.clock().mono() < ordered_until_;
   if (PeerNet* net = peering.net()) {
     net->tell_of_store({.format = info.format,
                         .parts = info.parts,
@@ -163,15 +163,15 @@ bool LabelKeeper::is_nobody() const {
 Status LabelKeeper::save(const Label& label) {
   HF_ASSERT(label.identity != 0 && !are_strangers(label.identity, stored_.identity));
   if (label == stored_ && label == copied_) return {};
-  const int64_t now_ns = system_.reactor.clock().mono_ns();
-  if (now_ns < retry_ns_ && (label == stored_ || copy_trouble_.empty())) return {};
+  const MonoTime now = system_.reactor.clock().mono();
+  if (now < retry_at_ && (label == stored_ || copy_trouble_.empty())) return {};
   const FileWork work;
   // A crash between the two writes must not leave what check() takes for an outdated store.
   if (label.role == Label::Role::kSingle && stored_.identity != 0) save_copy(label);
   if (label != stored_) {
     Status written = system_.disk.replace_file(label_path(options_.data_dir), label.encode());
     copy_trouble_.clear();
-    if (written.code() == Code::kNoSpace) retry_ns_ = now_ns + kNsPerSecond;
+    if (written.code() == Code::kNoSpace) retry_at_ = now + 1s;
     if (!written.ok()) return written.code() == Code::kNoSpace ? Status() : written;
     stored_ = label;
   }
@@ -190,12 +190,12 @@ void LabelKeeper::save_copy(const Label& label) {
   }
   copy_trouble_ = written.ok() ? "" : written.message();
   if (written.ok()) copied_ = label;
-  if (!written.ok()) retry_ns_ = system_.reactor.clock().mono_ns() + kNsPerSecond;
+  if (!written.ok()) retry_at_ = system_.reactor.clock().mono() + 1s;
 }
 
 void LabelKeeper::order_founding() {
-  constexpr int64_t kOrderNs = 5 * kNsPerSecond;
-  ordered_until_ns_ = system_.reactor.clock().mono_ns() + kOrderNs;
+  constexpr Duration kOrderTime = 5s;
+  ordered_until_ = system_.reactor.clock().mono() + kOrderTime;
   role_.peering().founds = true;
 }
 

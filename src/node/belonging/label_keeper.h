@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/problem.h"
 #include "node/belonging/label.h"
 #include "node/cluster/node_role.h"
@@ -50,8 +51,8 @@ class LabelKeeper {
   NodeRole& role_;
   Label stored_, copied_;
   bool labelled_ = false;
-  int64_t ordered_until_ns_ = 0;
-  int64_t retry_ns_ = 0;      // after a write that has failed
+  MonoTime ordered_until_;
+  MonoTime retry_at_;         // after a write that has failed
   std::string copy_trouble_;  // why the copy is not up to date; empty if it is
 };
 

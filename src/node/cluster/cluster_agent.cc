@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kSuspectNs = 1'000'000'000;
+constexpr Duration kSuspectTime = 1s;
 
 // Clients are sent to this address: it has to be one that they can use.
 Status check_announced(const Options& options) {
@@ -80,10 +80,10 @@ ReplicaOptions ClusterAgent::replica_options() const {
   replica.self.node = options_.cluster_node;
   replica.coordinated = true;
   replica.lease_reads = options_.cluster_lease_reads;
-  replica.silent_ns = options_.cluster_failure_timeout_ms * ReplicaOptions::kMs;
+  replica.silence = from_ms(options_.cluster_failure_timeout_ms);
   // Coordinators replace a primary as soon as it reports a stall, so a slow disk must be given as
   // much time as a silent node.
-  replica.disk_stall_ns = std::max(replica.disk_stall_ns, replica.silent_ns);
+  replica.stalled_after = std::max(replica.stalled_after, replica.silence);
   return replica;
 }
 
@@ -429,7 +429,7 @@ void ClusterAgent::add(ShardId id, Shard& shard) {
   };
   hooks.chunk_bytes = system_.move_chunk_bytes;
   hooks.serves_clients = [this] { return serves_clients_; };
-  hooks.pause_ns = [this] { return pause_of_moves_ns(); };
+  hooks.pause = [this] { return pause_of_moves(); };
   auto moves = std::make_unique<Moves>(reactor_, shard, system_.random, std::move(hooks));
   moves->map_changed(map_);
   shards_[id] = {&shard, std::move(moves)};
@@ -451,16 +451,16 @@ std::vector<HeldSlots> ClusterAgent::slots_of(ShardId id) const {
 // --- what the coordinators are told ---
 
 void ClusterAgent::report_later() {
-  reactor_.run_after(kReportMs, lifetime_.guard([this] {
+  reactor_.run_after(kReportInterval, lifetime_.guard([this] {
     report();
     report_later();
   }));
 }
 
-int64_t ClusterAgent::pause_of_moves_ns() const {
+Duration ClusterAgent::pause_of_moves() const {
   const uint64_t rate = options_.cluster_move_rate;
-  if (rate == 0) return 0;
-  return static_cast<int64_t>(system_.move_chunk_bytes * uint64_t{kNsPerSecond} / rate);
+  if (rate == 0) return 0s;
+  return Duration(system_.move_chunk_bytes * std::nano::den / rate);
 }
 
 void ClusterAgent::report() {
@@ -474,36 +474,36 @@ void ClusterAgent::report() {
   report.revision = map_.revision;
   if (options_.mode == Mode::kStorage) report.address = link_address();
   report.resp_address = resp_address_;
-  const int64_t now_ns = reactor_.clock().boot_ns();
+  const BootTime now = reactor_.clock().boot();
   for (const auto& [id, hosted] : shards_) {
     if (report.replicas.size() == NodeReport::kMaxReplicas) break;
     const ReplicaCore& core = hosted.shard->replica()->core();
     report.replicas.push_back({id, core.role(), core.epoch(), core.last().seq,
                                hosted.shard->replica()->known_commit().seq,
-                               hosted.shard->accepts_writes(), core.disk_stalled(now_ns),
-                               core.hears_leader(now_ns), core.promised().voted_for != 0,
+                               hosted.shard->accepts_writes(), core.disk_stalled(now),
+                               core.hears_leader(now), core.promised().voted_for != 0,
                                !core.trusted() || !core.whole()});
   }
-  std::erase_if(suspects_, [now_ns](const auto& each) { return each.second < now_ns; });
+  std::erase_if(suspects_, [now](const auto& each) { return each.second < now; });
   for (const auto& [node, until] : suspects_) {
     if (report.suspects.size() < NodeReport::kMaxSuspects) report.suspects.push_back(node);
   }
   report.zone = options_.cluster_zone;
   report.unheard = unheard();
   send_to_coordinators({0, 0, self_, kCoordinatorMember, std::move(report)});
-  constexpr int64_t kLoadsNs = 1'000'000'000;
+  constexpr Duration kLoadsInterval = 1s;
   const bool moving = std::ranges::any_of(shards_, [](const auto& each) {
     return each.second.moves != nullptr && each.second.moves->active();
   });
-  if (moving || now_ns - loads_told_ns_ >= kLoadsNs) report_loads();
-  if (now_ns - weights_told_ns_ >= kLoadsNs) report_weights();
+  if (moving || now - loads_told_at_ >= kLoadsInterval) report_loads();
+  if (now - weights_told_at_ >= kLoadsInterval) report_weights();
   announce_rank(options_, std::ranges::any_of(shards_, [](const auto& each) {
                   return each.second.shard->engine().out_of_space();
                 }));
 }
 
 void ClusterAgent::report_weights() {
-  weights_told_ns_ = reactor_.clock().boot_ns();
+  weights_told_at_ = reactor_.clock().boot();
   if (hooks_.weights) send_to_coordinators({0, 0, self_, kCoordinatorMember, hooks_.weights()});
 }
 
@@ -520,7 +520,7 @@ std::vector<NodeId> ClusterAgent::unheard() const {
 // Tells what the map has to follow.
 void ClusterAgent::report_loads() {
   if (!map_.elastic || peers_ == nullptr) return;
-  loads_told_ns_ = reactor_.clock().boot_ns();
+  loads_told_at_ = reactor_.clock().boot();
   Loads loads;
   for (const auto& [id, hosted] : shards_) {
     if (hosted.moves == nullptr) continue;
@@ -531,7 +531,7 @@ void ClusterAgent::report_loads() {
 }
 
 void ClusterAgent::suspect(NodeId node) {
-  suspects_[node] = reactor_.clock().boot_ns() + kSuspectNs;
+  suspects_[node] = reactor_.clock().boot() + kSuspectTime;
 }
 
 bool ClusterAgent::publish(const Published& message) {

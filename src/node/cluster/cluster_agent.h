@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "node/cluster/kept_map.h"
 #include "node/cluster/peering.h"
@@ -29,7 +30,7 @@ namespace holdfast {
 
 class ClusterAgent final : public Peering {
  public:
-  static constexpr int64_t kReportMs = 50;
+  static constexpr Duration kReportInterval = 50ms;
 
   struct Hooks {
     // This node is a member of that shard, which it has not.
@@ -122,7 +123,7 @@ class ClusterAgent final : public Peering {
   void report_loads();
   void report_weights();
   void report_later();
-  int64_t pause_of_moves_ns() const;
+  Duration pause_of_moves() const;
 
   const NodeSystem& system_;
   Reactor& reactor_;
@@ -141,9 +142,9 @@ class ClusterAgent final : public Peering {
   std::unique_ptr<KeptMap> kept_;  // null: it keeps no data
   ClusterMap map_;
   SlotOwners slots_;
-  std::map<NodeId, int64_t> suspects_;  // until when they are told of
-  uint64_t devices_seen_ = 0;           // revision of the map, once it was kept
-  int64_t loads_told_ns_ = 0, weights_told_ns_ = 0;
+  std::map<NodeId, BootTime> suspects_;  // until when they are told of
+  uint64_t devices_seen_ = 0;            // revision of the map, once it was kept
+  BootTime loads_told_at_, weights_told_at_;
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
   bool was_sent_old_map_ = false;  // and has said so in the log

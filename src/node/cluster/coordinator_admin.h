@@ -31,12 +31,12 @@ class CoordinatorAdmin final : public ClusterAdmin {
   std::vector<Problem> problems() const override { return coordinator_.problems(); }
   const NodeReport* report(NodeId node) const override { return core().last_report(node); }
   int64_t silent_ms(NodeId node) const override {
-    return core().silent_ns(node, clock_.boot_ns()) / 1'000'000;
+    return core().silence(node, clock_.boot()) / 1ms;
   }
   int64_t failure_reports(NodeId node) const override {
-    return core().failure_reports(node, clock_.boot_ns());
+    return core().failure_reports(node, clock_.boot());
   }
-  Status can_stop(NodeId node) const override { return core().can_stop(node, clock_.boot_ns()); }
+  Status can_stop(NodeId node) const override { return core().can_stop(node, clock_.boot()); }
   Status drain(NodeId node, bool on) override {
     return coordinator_.run(&ClusterCore::drain, node, on);
   }
@@ -58,7 +58,7 @@ class CoordinatorAdmin final : public ClusterAdmin {
   }
   std::vector<SlotWork> slot_work() const override { return core().moves().work(core().map()); }
   std::vector<BalanceStep> balance_plan() const override {
-    return core().balancer().plan(core().map(), clock_.boot_ns());
+    return core().balancer().plan(core().map(), clock_.boot());
   }
   BalanceStatus balance_status() const override {
     BalanceStatus status = core().balancer().status(map());

@@ -17,7 +17,7 @@ class FullDevice : public std::enable_shared_from_this<FullDevice> {
       : reactor_(reactor), shards_(std::move(shards)), alive_(std::move(alive)) {}
 
   void look_later() {
-    reactor_.run_after(kLookMs, [self = shared_from_this()] {
+    reactor_.run_after(from_ms(kLookMs), [self = shared_from_this()] {
       if (!*self->alive_) return;
       self->look();
       self->look_later();
@@ -29,7 +29,7 @@ class FullDevice : public std::enable_shared_from_this<FullDevice> {
   static constexpr int64_t kLongestPauseMs = 256'000;
 
   void look() {
-    const int64_t now_ms = reactor_.clock().mono_ns() / 1'000'000;
+    const int64_t now_ms = reactor_.clock().mono().time_since_epoch() / 1ms;
     const bool may_hand_over = was_full_ && now_ms >= next_ms_;
     bool handed_over = false;
     was_full_ = false;

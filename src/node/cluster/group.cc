@@ -13,8 +13,8 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kFormMs = 100;
-constexpr int64_t kLookMs = 100;
+constexpr Duration kFormTime = 100ms;
+constexpr Duration kLookInterval = 100ms;
 
 const GroupMember* find_member(const std::vector<GroupMember>& members, NodeId node) {
   for (const GroupMember& member : members) {
@@ -72,7 +72,7 @@ ReplicaOptions Group::replica_options() const {
   replica.lease_reads = options_.cluster_lease_reads;
   // Coordinators carry out nobody's commands but their own.
   if (options_.mode != Mode::kCoordinator) {
-    replica.silent_ns = options_.cluster_failure_timeout_ms * ReplicaOptions::kMs;
+    replica.silence = from_ms(options_.cluster_failure_timeout_ms);
   }
   return replica;
 }
@@ -318,7 +318,7 @@ void Group::form() {
     std::sort(members.voters.begin(), members.voters.end());
     return found(members);
   }
-  reactor_.run_after(kFormMs, lifetime_.guard([this] { form(); }));
+  reactor_.run_after(kFormTime, lifetime_.guard([this] { form(); }));
 }
 
 // A new group has no release to go back to, unless a founder runs one. Coordinators leave the
@@ -348,7 +348,7 @@ void Group::wait_with_data(int looks) {
     if (looks < kHurriedLooks && is_founder(member.node)) peers_->hurry(member.node);
   }
   const int next = std::min(looks + 1, kHurriedLooks);
-  reactor_.run_after(kFormMs, lifetime_.guard([this, next] { wait_with_data(next); }));
+  reactor_.run_after(kFormTime, lifetime_.guard([this, next] { wait_with_data(next); }));
 }
 
 // A server whose data is its own must not serve it beside a group that has begun without it. One
@@ -413,7 +413,7 @@ std::vector<Problem> Group::problems() const {
 }
 
 void Group::look_later() {
-  reactor_.run_after(kLookMs, lifetime_.guard([this] {
+  reactor_.run_after(kLookInterval, lifetime_.guard([this] {
     if (stops_among_strangers()) return;
     if (others_.members) follow(others_.members());
     for (const GroupMember& member : members_) note_outsider(member.node);
@@ -453,7 +453,7 @@ void Group::follow_ranks() {
     const bool better = ranks.wants_lead(voter.node, best.valid() ? best.node : self);
     if (better && core.serving() && core.nearly_caught_up(voter)) best = voter;
   }
-  if (!better_.passes(best, reactor_.clock().boot_ns())) return;
+  if (!better_.passes(best, reactor_.clock().boot())) return;
   log_info("a preferred member is to lead", {{"node", uint64_t{best.node}}});
   replica.step(HandOver{best});
 }
@@ -480,7 +480,7 @@ void Group::look_for(const GroupMember& member) {
 // that joined later.
 void Group::offer() {
   const ReplicaCore& core = shard_->replica()->core();
-  if (core.alone() || core.hears_leader(reactor_.clock().boot_ns())) return;
+  if (core.alone() || core.hears_leader(reactor_.clock().boot())) return;
   const Membership& last = core.membership();
   const auto is_there = [this](const Member& voter) { return peer(voter.node).member == voter; };
   const bool is_spare = !has_store(last.voters, core.self()) &&

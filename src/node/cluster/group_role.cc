@@ -115,7 +115,7 @@ void GroupRole::make_coordinator(Server& server) {
   cluster.is_retired = [&server](NodeId node, const std::string& address) {
     return is_retired(server.front().access().shared(), node, address);
   };
-  cluster.suspect_ns = options_.cluster_failure_timeout_ms * ClusterCore::Options::kMs;
+  cluster.suspect_after = from_ms(options_.cluster_failure_timeout_ms);
   coordinator_ =
       std::make_unique<Coordinator>(system_.reactor, only_shard(), *group_.net(), cluster);
   admin_ = std::make_unique<CoordinatorAdmin>(*coordinator_, group_, only_shard(),

@@ -15,7 +15,7 @@ constexpr uint32_t kMagic = 0x314d4648;  // "HFM1"
 constexpr size_t kHeadBytes = 28;        // magic, CRC, cluster, revision, length
 constexpr size_t kIdentityBytes = 12;    // behind the map, with its CRC
 constexpr uint64_t kPlaceBytes = 16 << 20;
-constexpr int64_t kAwaitRoomMs = 1000;
+constexpr Duration kAwaitRoomTime = 1s;
 
 // 0: there is none, as older versions leave zeros behind the map.
 uint64_t read_identity(std::string_view behind_map) {
@@ -138,7 +138,7 @@ void KeptMap::write() {
       kept_identity_ = identity;
       go_on();
     } else if (status.code() == Code::kNoSpace) {
-      reactor_.run_after(kAwaitRoomMs, lifetime_.guard(go_on));
+      reactor_.run_after(kAwaitRoomTime, lifetime_.guard(go_on));
     } else if (on_failure) {
       on_failure(status);
     }

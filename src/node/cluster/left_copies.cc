@@ -20,7 +20,7 @@ void LeftCopies::take(HostedShard copy, Epoch epoch, uint64_t revision, bool may
 void LeftCopies::fence(Shard& shard, Epoch epoch, uint64_t revision, bool may_be_last) {
   if (shard.replica()->is_absent()) {
     const auto again = [=, this, &shard] { fence(shard, epoch, revision, may_be_last); };
-    reactor_.run_after(kPollMs, lifetime_.guard(again));
+    reactor_.run_after(from_ms(kPollMs), lifetime_.guard(again));
     return;
   }
   // LeftOut would drop the end of the log, so the copy is only fenced until it is set aside.
@@ -44,13 +44,13 @@ void LeftCopies::ask(Shard& shard, Epoch epoch, uint64_t revision, int tries_lef
   hooks_.ask_primary(shard);
   if (tries_left == 0) return set_aside(shard, epoch, revision);
   const auto again = [=, this, &shard] { ask(shard, epoch, revision, tries_left - 1); };
-  reactor_.run_after(kPollMs, lifetime_.guard(again));
+  reactor_.run_after(from_ms(kPollMs), lifetime_.guard(again));
 }
 
 void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision, std::string_view kind) {
   const auto again = [=, this, &shard] { set_aside(shard, epoch, revision, kind); };
   if (!shard.replica()->core().log_idle() || shard.applies()) {
-    reactor_.run_after(kPollMs, lifetime_.guard(again));
+    reactor_.run_after(from_ms(kPollMs), lifetime_.guard(again));
     return;
   }
   const auto done = [this, &shard, epoch, revision, again](const Status& status) {
@@ -71,7 +71,7 @@ void LeftCopies::leave(Shard& shard, Epoch epoch, uint64_t revision) {
 
 void LeftCopies::free(Shard& shard, uint64_t revision) {
   if (!shard.replica()->core().log_idle()) {
-    reactor_.run_after(kPollMs,
+    reactor_.run_after(from_ms(kPollMs),
                        lifetime_.guard([this, &shard, revision] { free(shard, revision); }));
     return;
   }
@@ -81,7 +81,7 @@ void LeftCopies::free(Shard& shard, uint64_t revision) {
 
 void LeftCopies::forget(Shard& shard, uint64_t revision) {
   if (!hooks_.is_kept(revision)) {
-    reactor_.run_after(kPollMs,
+    reactor_.run_after(from_ms(kPollMs),
                        lifetime_.guard([this, &shard, revision] { forget(shard, revision); }));
     return;
   }

@@ -215,9 +215,9 @@ void StorageRole::host(const ClusterShard& shard) {
   if (shard.is_device() && later) {
     log_warning("a copy cannot be made yet",
                 {{"of", device_text(shard.device)}, {"reason", hosted.message()}});
-    constexpr int64_t kAgainMs = 10'000;
+    constexpr Duration kAgain = 10s;
     if (std::exchange(awaits_room_, true)) return;
-    system_.reactor.run_after(kAgainMs, lifetime_.guard([this] {
+    system_.reactor.run_after(kAgain, lifetime_.guard([this] {
       awaits_room_ = false;
       agent_.host_missing();
     }));

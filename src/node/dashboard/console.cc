@@ -64,7 +64,7 @@ void Console::log_in(const Request& request) {
   entry.session->run(0, {}, [this, &entry, token, reply = request.reply](HttpAnswer answer) {
     if (answer.status == 410) answer.status = 403;
     if (answer.status != 200) return reply(answer);
-    entry.used_ns = now_ns();
+    entry.used_at = now();
     reply({.body = token});
   });
 }
@@ -81,12 +81,12 @@ void Console::run(const Request& request) {
   if (entry->session->busy()) {
     return request.reply(console_error(409, "another request of this session is still running"));
   }
-  entry->used_ns = now_ns();
+  entry->used_at = now();
   entry->session->run(db, request.commands, request.reply);
 }
 
 void Console::log_out(const Request& request) {
-  if (Entry* entry = find(request)) entry->used_ns = 0;
+  if (Entry* entry = find(request)) entry->used_at = {};
   sweep();
   request.reply({.body = "logged out\n"});
 }
@@ -94,7 +94,7 @@ void Console::log_out(const Request& request) {
 // A token works only from where it was got, so a user without a password stays on this machine.
 Console::Entry* Console::find(const Request& request) {
   const auto found = sessions_.find(hash_of_token(request.head[0]));
-  if (found == sessions_.end() || found->second.used_ns == 0) return nullptr;
+  if (found == sessions_.end() || found->second.used_at == BootTime()) return nullptr;
   const ConsoleSession::Login& login = found->second.session->login();
   const bool same_place = login.local == request.local &&
                           (login.local || login.visitor.peer.host == request.visitor.peer.host);
@@ -103,20 +103,20 @@ Console::Entry* Console::find(const Request& request) {
 
 // A session stays until its request is answered.
 void Console::sweep() {
-  std::vector<int64_t> uses;
-  for (const auto& [hash, entry] : sessions_) uses.push_back(entry.used_ns);
+  std::vector<BootTime> uses;
+  for (const auto& [hash, entry] : sessions_) uses.push_back(entry.used_at);
   std::ranges::sort(uses, std::greater());
-  const int64_t too_old_ns =
-      std::max(now_ns() - kIdleMs * kNsPerMs, uses.size() > kMaxSessions ? uses[kMaxSessions] : 0);
-  std::erase_if(sessions_, [too_old_ns](const auto& each) {
-    const auto& [session, used_ns] = each.second;
-    return !session->busy() && (session->refused() || used_ns <= too_old_ns);
+  const BootTime too_old =
+      std::max(now() - kIdleTime, uses.size() > kMaxSessions ? uses[kMaxSessions] : BootTime());
+  std::erase_if(sessions_, [too_old](const auto& each) {
+    const auto& [session, used_at] = each.second;
+    return !session->busy() && (session->refused() || used_at <= too_old);
   });
 }
 
 void Console::sweep_regularly() {
-  constexpr int64_t kSweepMs = 10'000;
-  door_.server().reactor().run_after(kSweepMs, lifetime_.guard([this] {
+  constexpr Duration kSweepTime = 10s;
+  door_.server().reactor().run_after(kSweepTime, lifetime_.guard([this] {
     sweep();
     sweep_regularly();
   }));

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "base/net/http.h"
 #include "node/dashboard/console_door.h"
@@ -26,7 +27,7 @@ namespace holdfast {
 class Console {
  public:
   static constexpr size_t kMaxSessions = 32;
-  static constexpr int64_t kIdleMs = 3'600'000;
+  static constexpr Duration kIdleTime = 3600s;
 
   // Both outlive it.
   Console(const NodeSystem& system, Server& server) : door_(system, server) {}
@@ -45,7 +46,7 @@ class Console {
   };
   struct Entry {
     std::unique_ptr<ConsoleSession> session;
-    int64_t used_ns = 0;  // 0: its login has not succeeded
+    BootTime used_at = {};  // 0: its login has not succeeded
   };
   using Handler = void (Console::*)(const Request&);
 
@@ -56,7 +57,7 @@ class Console {
   Entry* find(const Request& request);
   void sweep();
   void sweep_regularly();
-  int64_t now_ns() const { return door_.server().clock().boot_ns(); }
+  BootTime now() const { return door_.server().clock().boot(); }
 
   ConsoleDoor door_;
   std::map<std::string, Entry> sessions_;  // by the hash of the token, which timing cannot betray

@@ -71,8 +71,8 @@ void ConsoleDoor::make_gateway() {
 }
 
 void ConsoleDoor::follow_nodes() {
-  constexpr int64_t kFollowMs = 100;
-  system_.reactor.run_after(kFollowMs, lifetime_.guard([this] { follow_nodes(); }));
+  constexpr Duration kFollowTime = 100ms;
+  system_.reactor.run_after(kFollowTime, lifetime_.guard([this] { follow_nodes(); }));
   own_->adopt(server_.front().access().shared(), false);
   const ServerHooks& hooks = server_.hooks();
   const uint64_t revision = own_->topology().map().revision;

@@ -115,7 +115,7 @@ std::string_view why_not_in_console(const Command& named, const Command& command
   for (const auto& [name, why] : kNotInConsole) {
     if (name == named.full_name || name == command.full_name) return why;
   }
-  // The last argument of VIEW WATCH and of AWAIT is not always a time; kMaxRunMs ends their wait.
+  // The last argument of VIEW WATCH and of AWAIT is not always a time; kMaxRunTime ends their wait.
   const bool has_time = command.has(kBlocking) && command.arity_ok(args.size()) &&
                         named.full_name != "view" && named.full_name != "await";
   const int64_t wait_ms = has_time ? timeout_of(command, args).value_or(1) : 1;

@@ -35,7 +35,7 @@ void ConsoleSession::run(int db, const std::vector<ConsoleWords>& commands,
     had_multi_ = had_multi_ || multi;
     add_step(multi ? StepKind::kMulti : StepKind::kCommand, words);
   }
-  door_.server().reactor().run_after(kMaxRunMs,
+  door_.server().reactor().run_after(kMaxRunTime,
                                      run_.guard([this] { give_up("no reply came within 15 s"); }));
   send_next();
 }

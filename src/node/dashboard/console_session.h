@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "base/net/http.h"
 #include "node/dashboard/console_door.h"
@@ -19,7 +20,7 @@ namespace holdfast {
 class ConsoleSession {
  public:
   static constexpr size_t kMaxReplyBytes = 1 << 20;  // of all commands of a request
-  static constexpr int64_t kMaxRunMs = 15'000;       // longer than gateway.retry_ms by default
+  static constexpr Duration kMaxRunTime = 15s;       // longer than gateway.retry_ms by default
 
   struct Login {
     std::string user, password;

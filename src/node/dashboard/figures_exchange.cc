@@ -7,7 +7,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kFreshNs = 3'500'000'000;  // some messages may be late or lost
+constexpr Duration kFreshTime = 3500ms;  // some messages may be late or lost
 
 void add_load(const Figures& figures, LoadPoint* point) {
   point->commands += figures.commands;
@@ -37,30 +37,29 @@ void FiguresExchange::show() {
 }
 
 void FiguresExchange::receive(NodeId from, const Figures& figures) {
-  told_[from] = {figures, now_ns()};
+  told_[from] = {figures, now()};
   start();
 }
 
 void FiguresExchange::start() {
   if (std::exchange(runs_, true)) return;
   (void)hooks_.own();  // it counts from now on
-  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
+  reactor_.run_after(kEachInterval, lifetime_.guard([this] { each_second(); }));
 }
 
 void FiguresExchange::each_second() {
   told_.erase(self_);
-  std::erase_if(told_,
-                [this](const auto& each) { return now_ns() - each.second.at_ns > kFreshNs; });
+  std::erase_if(told_, [this](const auto& each) { return now() - each.second.at > kFreshTime; });
   runs_ = shows_ || !told_.empty();
   if (!runs_) return;
   PeerNet* net = hooks_.net();
   const std::vector<NodeId> asks = nodes();
-  told_[self_] = {hooks_.own(), now_ns()};
+  told_[self_] = {hooks_.own(), now()};
   if (net != nullptr) {
     for (const NodeId node : shows_ ? net->nodes() : asks) tell(*net, node);
   }
   if (shows_) add_point();
-  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
+  reactor_.run_after(kEachInterval, lifetime_.guard([this] { each_second(); }));
 }
 
 void FiguresExchange::tell(PeerNet& net, NodeId node) const {

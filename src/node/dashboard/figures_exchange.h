@@ -19,7 +19,7 @@ namespace holdfast {
 
 class FiguresExchange {
  public:
-  static constexpr int64_t kEachMs = 1000;
+  static constexpr Duration kEachInterval = 1s;
   static constexpr size_t kPoints = 300;
 
   struct Hooks {
@@ -42,15 +42,15 @@ class FiguresExchange {
   std::vector<NodeId> nodes() const;
   const std::deque<LoadPoint>& load() const { return load_; }  // the newest last
   const History& history() const { return history_; }
-  int64_t now_s() const { return now_ns() / kNsPerSecond; }  // as history() counts
+  int64_t now_s() const { return now().time_since_epoch() / 1s; }  // as history() counts
 
  private:
   struct Told {
     Figures figures;
-    int64_t at_ns = 0;
+    BootTime at = {};
   };
 
-  int64_t now_ns() const { return reactor_.clock().boot_ns(); }
+  BootTime now() const { return reactor_.clock().boot(); }
   void start();
   void each_second();
   void tell(PeerNet& net, NodeId node) const;

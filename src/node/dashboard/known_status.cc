@@ -196,7 +196,7 @@ class Teller {
     ClusterStatus::Shard& shard = status_.shards.emplace_back();
     shard.id = only->id();
     shard.slots = slots_text({{0, kSlotCount - 1}});
-    shard.phase = single || core.hears_leader(server_.clock().boot_ns()) ? "active" : "no primary";
+    shard.phase = single || core.hears_leader(server_.clock().boot()) ? "active" : "no primary";
     shard.epoch = static_cast<int64_t>(core.epoch());
     shard.primary = single ? self.node : core.leader().node;
     shard.write_quorum = majority(members.size());

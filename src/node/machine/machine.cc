@@ -24,7 +24,7 @@ constexpr int64_t kFirstDelayMs = 100, kLongestDelayMs = 5000;  // between resta
 constexpr int64_t kStableMs = 10'000;       // a process that ran this long is restarted at once
 constexpr int64_t kLongestStopMs = 30'000;  // a node needs 11 s at most (node.h)
 
-int64_t machine_now_ms() { return RealClock().mono_ns() / kNsPerMs; }
+int64_t machine_now_ms() { return RealClock().mono().time_since_epoch() / 1ms; }
 
 sigset_t supervised_signals() {
   sigset_t signals;
@@ -168,7 +168,7 @@ std::optional<ExitCode> Machine::supervise(Process& process) {
 // Sees only the signals that are blocked, as run_machine() has them.
 std::optional<ExitCode> Machine::wait_for_signal(int64_t ms) {
   const sigset_t signals = supervised_signals();
-  const timespec limit{0, ms * kNsPerMs};
+  const timespec limit{0, from_ms(ms) / 1ns};
   const int number = ::sigtimedwait(&signals, nullptr, &limit);
   if (number == SIGTERM || number == SIGINT) return stop();
   if (number == SIGHUP) {

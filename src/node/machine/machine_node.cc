@@ -58,7 +58,7 @@ void relabel(std::string* page, const std::string& label, int value) {
 void repeat(Gateway& gateway, const Lifetime& lifetime, int64_t period_ms,
             const std::function<void()>& task) {
   task();
-  gateway.run_after(period_ms, lifetime.guard([&gateway, &lifetime, period_ms, task] {
+  gateway.run_after(from_ms(period_ms), lifetime.guard([&gateway, &lifetime, period_ms, task] {
     repeat(gateway, lifetime, period_ms, task);
   }));
 }
@@ -75,9 +75,9 @@ void* map_shared(size_t bytes) {
 struct MachineFigures::Row {
   static_assert(std::atomic<double>::is_always_lock_free);
   std::array<std::atomic<double>, kSummedFigures.size()> values;
-  std::atomic<bool> ready;         // The parent has seen the process start, and not end.
-  std::atomic<int64_t> served_ns;  // when the process last said that it serves, or still starts
-  std::atomic<Phase> phase;        // only in the first row
+  std::atomic<bool> ready;          // The parent has seen the process start, and not end.
+  std::atomic<MonoTime> served_at;  // when the process last said that it serves, or still starts
+  std::atomic<Phase> phase;         // only in the first row
 
   // Readers take pages[published % 2], while the node writes the other one.
   struct Page {
@@ -105,7 +105,7 @@ bool MachineFigures::is_routine(LogLevel level, std::string_view message) const 
 
 void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
   if (!rows_[node].ready || holdfast::why_not_ready(server).empty()) {
-    rows_[node].served_ns = RealClock().mono_ns();
+    rows_[node].served_at = RealClock().mono();
   }
   const std::string of_node = info_text(server, {"clients", "stats", "cpu"});
   // The gateway's clients are added, and the gateways' links left out. Those come by TCP if the
@@ -186,10 +186,10 @@ void MachineFigures::set_ready(size_t node, bool ready) { rows_[node].ready = re
 
 // A process that is stopped or hangs cannot say so. Therefore each must keep saying that it serves.
 std::string MachineFigures::why_not_ready() const {
-  constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
-  const int64_t now_ns = RealClock().mono_ns();
+  constexpr Duration kPatience = 3s;
+  const MonoTime now = RealClock().mono();
   for (size_t node = 0; node < nodes_; ++node) {
-    if (rows_[node].ready && now_ns - rows_[node].served_ns < kPatienceNs) continue;
+    if (rows_[node].ready && now - rows_[node].served_at.load() < kPatience) continue;
     return fmt::format("process node-{} is not serving its keys", node + 1);
   }
   return {};

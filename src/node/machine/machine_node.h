@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "options/options.h"
 
@@ -57,7 +58,7 @@ class MachineFigures {
 struct MachineNode {
   // How long a node serves on after SIGTERM. The other gateways are stopping, too, and need it for
   // the commands that they have already read.
-  static constexpr int64_t kStopDelayMs = 250;
+  static constexpr Duration kStopDelay = 250ms;
 
   size_t index = 0;                            // from 0
   Options common;                              // where its gateway listens

@@ -91,7 +91,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   void on_lost(NodeCall& call) override { lose(&call); }
 
  private:
-  static constexpr int64_t kAgainMs = 20;
+  static constexpr Duration kAgain = 20ms;
 
   struct Asked {
     NbdRequest request;
@@ -111,11 +111,11 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
 
   // To who leads now.
   void connect() {
-    const int64_t now_ns = gateway_.clock().mono_ns();
+    const MonoTime now = gateway_.clock().mono();
     const std::string leads = gateway_.topology().address_of_device(name_);
-    if (now_ns < again_ns_) return;
-    again_ns_ = now_ns + kAgainMs * 1'000'000;
-    gateway_.run_after(kAgainMs, [] {});  // a turn, to look again
+    if (now < again_at_) return;
+    again_at_ = now + kAgain;
+    gateway_.run_after(kAgain, [] {});  // a turn, to look again
     if (leads.empty()) return;
     BackendOptions options;
     options.quiet = true;
@@ -134,7 +134,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   NodeCall* call(std::span<const std::string_view> words) {
     NodeCall* call = gateway_.context().calls.take();
     call->sink = this;
-    call->started_ns = call->sent_ns = gateway_.clock().mono_ns();
+    call->started_at = call->sent_at = gateway_.clock().mono();
     std::string bytes;
     append_command(&bytes, words);
     link_->send(*call, bytes, false);
@@ -209,7 +209,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   void lose(NodeCall* call) {
     give_back(call);
     let_go();
-    gateway_.run_after(kAgainMs, [] {});
+    gateway_.run_after(kAgain, [] {});
   }
 
   void give_back(NodeCall* call) {
@@ -247,7 +247,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   std::deque<Asked> asked_;  // and not answered
   uint64_t waiting_bytes_ = 0;
   uint64_t revision_ = 0;  // of the map that was looked at last
-  int64_t again_ns_ = 0;
+  MonoTime again_at_;
   bool ended_ = false;
 };
 

@@ -17,7 +17,7 @@ class NbdServer::Connection final : public ConnHandler {
       : server_(server),
         conn_(std::move(conn)),
         session_(exports(), &output_),
-        heard_ns_(server.reactor_.clock().mono_ns()) {
+        heard_at_(server.reactor_.clock().mono()) {
     constexpr int kKeepaliveS = 60;  // a machine that is gone does not stay a client
     conn_->set_handler(this);
     conn_->set_keepalive(kKeepaliveS);
@@ -26,13 +26,13 @@ class NbdServer::Connection final : public ConnHandler {
 
   bool ended() const { return ended_; }
   void end() { ended_ = true; }
-  int64_t heard_ns() const { return heard_ns_; }
+  MonoTime heard_at() const { return heard_at_; }
   // Who gives way to new clients: the lower, the sooner.
   int rank() const {
-    constexpr int64_t kHandshakeNs = 10'000'000'000;
+    constexpr Duration kHandshakeTime = 10s;
     const bool uses = disk_ != nullptr && !disk_->replaced();
     if (uses) return disk_->writes() ? kStays : 1;
-    return server_.reactor_.clock().mono_ns() - heard_ns_ > kHandshakeNs ? 0 : 1;
+    return server_.reactor_.clock().mono() - heard_at_ > kHandshakeTime ? 0 : 1;
   }
   static constexpr int kStays = 2;
 
@@ -44,7 +44,7 @@ class NbdServer::Connection final : public ConnHandler {
     const IoResult got = conn_->read(input_.data() + before, kReadBytes);
     input_.resize(before + (got.kind == IoResult::kDone ? got.bytes : 0));
     if (got.kind == IoResult::kClosed) return end();
-    heard_ns_ = server_.reactor_.clock().mono_ns();
+    heard_at_ = server_.reactor_.clock().mono();
     work();
   }
   void on_writable() override {
@@ -147,7 +147,7 @@ class NbdServer::Connection final : public ConnHandler {
   size_t sent_ = 0;  // of it
   NbdSession session_;
   std::unique_ptr<NbdDisk> disk_;  // null: none is chosen yet
-  int64_t heard_ns_;
+  MonoTime heard_at_;
   bool told_ = false;  // the log was, that it is refused
   bool ended_ = false;
 };
@@ -175,7 +175,7 @@ void NbdServer::accept(std::unique_ptr<Conn> conn) {
 bool NbdServer::make_room() {
   const auto order = [](const auto& connection) {
     const int rank = connection->ended() ? Connection::kStays : connection->rank();
-    return std::pair(rank, connection->heard_ns());
+    return std::pair(rank, connection->heard_at());
   };
   const auto first = std::ranges::min_element(connections_, {}, order);
   if (order(*first).first == Connection::kStays) return false;

@@ -17,8 +17,8 @@ ReplicaOptions coordinated(ReplicaOptions options) {
 }  // namespace
 
 CoordinatedCore::CoordinatedCore(const ReplicaOptions& options, ReplicaState state,
-                                 LogSource& source, Random& random, int64_t now_ns)
-    : ReplicaCore(coordinated(options), std::move(state), source, random, now_ns),
+                                 LogSource& source, Random& random, BootTime now)
+    : ReplicaCore(coordinated(options), std::move(state), source, random, now),
       restored_epoch_(epoch()) {}
 
 bool CoordinatedCore::policy_message(const Message& message) {
@@ -42,9 +42,9 @@ void CoordinatedCore::fence(const Message& message) {
   if (commits_first(message)) return;
   if (message.epoch > epoch() && !mutant(Mutant::kTestifyUnfenced)) promise(message.epoch, 0);
   if (leading()) return;  // a late copy of the fence that made it candidate
-  const int64_t left = mutant(Mutant::kForgetLease) ? 0 : lease_left_ns();
+  const Duration left = mutant(Mutant::kForgetLease) ? 0s : lease_left();
   const bool trusted_now = trusted() || mutant(Mutant::kTestifyUntrusted);
-  FenceOk ok{last(), committed().seq, trusted_now, static_cast<uint32_t>((left + 999) / 1000)};
+  FenceOk ok{last(), committed().seq, trusted_now, static_cast<uint32_t>((left + 999ns) / 1us)};
   Message answer{options().shard, message.epoch, self(), message.from, ok};
   if (mutant(Mutant::kTestifyUnfenced)) {
     act(Send{std::move(answer)});
@@ -58,8 +58,8 @@ void CoordinatedCore::fence(const Message& message) {
 // fence is just a late message.
 bool CoordinatedCore::commits_first(const Message& fence) {
   if (fence.epoch == epoch() || !serving() || may_step_down()) return false;
-  if (std::exchange(fenced_epoch_, epoch()) != epoch()) fenced_ns_ = now();
-  if (now() - fenced_ns_ >= options().handover_ns) return false;
+  if (std::exchange(fenced_epoch_, epoch()) != epoch()) fenced_at_ = now();
+  if (now() - fenced_at_ >= options().handover_time) return false;
   fence_ = fence;
   take_no_proposals();
   return true;
@@ -100,14 +100,14 @@ void CoordinatedCore::policy_learner(const Member& learner) {
 }
 
 void CoordinatedCore::policy_durable_start() {
-  ready_sent_ns_ = now();
+  ready_sent_at_ = now();
   send_when_promised(kCoordinatorMember, Ready{});
 }
 
 void CoordinatedCore::policy_tick() {
   if (fence_) fence(*std::exchange(fence_, {}));
   const bool waits = role() == Role::kCandidate && start_durable();
-  if (waits && now() - ready_sent_ns_ >= options().heartbeat_ns) policy_durable_start();
+  if (waits && now() - ready_sent_at_ >= options().heartbeat) policy_durable_start();
 }
 
 void CoordinatedCore::activate_view(const View& view) {

@@ -14,6 +14,7 @@
 
 #include <optional>
 
+#include "base/clock.h"
 #include "replica/consensus/replica_core.h"
 
 namespace holdfast {
@@ -21,7 +22,7 @@ namespace holdfast {
 class CoordinatedCore final : public ReplicaCore {
  public:
   CoordinatedCore(const ReplicaOptions& options, ReplicaState state, LogSource& source,
-                  Random& random, int64_t now_ns);
+                  Random& random, BootTime now);
 
   const View& view() const { return view_; }  // the newest that named this replica its primary
 
@@ -42,10 +43,10 @@ class CoordinatedCore final : public ReplicaCore {
   const Epoch restored_epoch_;  // promised before the start
   View view_;
   Member learner_;
-  int64_t ready_sent_ns_ = kNever;
+  BootTime ready_sent_at_ = kNever;
   std::optional<Message> fence_;  // put off by commits_first()
   Epoch fenced_epoch_ = 0;        // the last epoch in which a fence was put off
-  int64_t fenced_ns_ = 0;         // when that epoch's first fence came
+  BootTime fenced_at_;            // when that epoch's first fence came
 };
 
 }  // namespace holdfast

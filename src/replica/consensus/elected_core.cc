@@ -11,7 +11,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kMostMembers = 64;
-constexpr int64_t kStandBackNs = 1'000'000'000;
+constexpr Duration kStandBackTime = 1s;
 
 void put_members(std::string& out, const std::vector<Member>& members) {
   put_varint(out, members.size());
@@ -70,9 +70,9 @@ std::optional<Membership> members_named(const EntryHeader& header, std::string_v
 }
 
 ElectedCore::ElectedCore(const ReplicaOptions& options, const ReplicaState& state,
-                         Membership members, LogSource& source, Random& random, int64_t now_ns)
-    : ReplicaCore(options, state, source, random, now_ns) {
-  HF_ASSERT(options.silent_ns > options.lease_ns + options.lease_ns / ReplicaOptions::kDrift);
+                         Membership members, LogSource& source, Random& random, BootTime now)
+    : ReplicaCore(options, state, source, random, now) {
+  HF_ASSERT(options.silence > options.lease_time + options.lease_time / ReplicaOptions::kDrift);
   if (state.alone) {
     HF_ASSERT(members.voters.empty() && trusted() && whole());
     configs_.push_back({last().seq, {{self()}, {}}});
@@ -227,7 +227,7 @@ void ElectedCore::policy_not_whole() {
 
 bool ElectedCore::hears_leader() const {
   if (leading()) return true;
-  return leader().valid() && now() - leader_heard_ns() < options().silent_ns;
+  return leader().valid() && now() - leader_heard_at() < options().silence;
 }
 
 // Whoever its own log removes campaigns all the same until that is committed: it may be the only
@@ -239,17 +239,17 @@ bool ElectedCore::may_campaign() const {
 }
 
 void ElectedCore::wait_for_leader() {
-  const auto spread = static_cast<uint64_t>(options().silent_ns);
-  deadline_ns_ = now() + options().silent_ns + static_cast<int64_t>(random().below(spread));
+  const auto spread = static_cast<uint64_t>(options().silence / 1ns);
+  deadline_ = now() + options().silence + Duration(random().below(spread));
 }
 
 // A voter that computes needs two of its turns for a vote, and a new election would void that vote.
 // So the candidate and its voters give it twice as long with each election that has failed.
 bool ElectedCore::awaits_busy_voter() const {
   constexpr int kMaxDoublings = 7;
-  const int64_t patience_ns = options().silent_ns << std::min(elections_, kMaxDoublings);
-  return elections_ > 0 && now() - busy_heard_ns() < options().silent_ns &&
-         now() < deadline_ns_ + patience_ns;
+  const Duration patience = options().silence * (1 << std::min(elections_, kMaxDoublings));
+  return elections_ > 0 && now() - busy_heard_at() < options().silence &&
+         now() < deadline_ + patience;
 }
 
 void ElectedCore::policy_tick() {
@@ -261,8 +261,8 @@ void ElectedCore::policy_tick() {
     if (leading() && able) begin_election(true);
   }
   if (leading()) {
-    const int64_t since = now() - options().silent_ns;
-    if (led_since_ns() < since && !heard_quorum(GoodFor::kReads, since)) {
+    const BootTime since = now() - options().silence;
+    if (led_since() < since && !heard_quorum(GoodFor::kReads, since)) {
       resign();
       wait_for_leader();
     }
@@ -270,14 +270,14 @@ void ElectedCore::policy_tick() {
   }
   if (hears_leader()) {
     pre_ = false;
-    deadline_ns_ = std::max(deadline_ns_, leader_heard_ns() + options().silent_ns);
+    deadline_ = std::max(deadline_, leader_heard_at() + options().silence);
   }
   // A member that stands back gives the others time for two elections over a slow link.
-  const int64_t later_ns = stands_back() ? 3 * options().silent_ns + kStandBackNs : 0;
-  if (now() < deadline_ns_ + later_ns || !may_campaign() || !trusted()) return;
+  const Duration later = stands_back() ? 3 * options().silence + kStandBackTime : 0s;
+  if (now() < deadline_ + later || !may_campaign() || !trusted()) return;
   if (awaits_busy_voter()) return;
   // The lease that it granted binds its own vote too; nor could it vote with a disk that is stuck.
-  if (lease_left_ns() > 0 || !promise_durable() || disk_stalled(now())) return;
+  if (lease_left() > 0s || !promise_durable() || disk_stalled(now())) return;
   wait_for_leader();
   pre_ = true;
   transfer_ = false;
@@ -342,7 +342,7 @@ void ElectedCore::vote_request(const Message& message, const VoteRequest& reques
     send(message.from, Stale{epoch()});
     return;
   }
-  const bool bound = (hears_leader() || lease_left_ns() > 0) && !request.transfer;
+  const bool bound = (hears_leader() || lease_left() > 0s) && !request.transfer;
   if (bound && !mutant(Mutant::kVoteDespiteLeader)) return;
   if (!trusted() && !mutant(Mutant::kTestifyUntrusted)) return;
   const bool enough = !last().further_than(request.last) || mutant(Mutant::kVoteForOlderLog);
@@ -365,7 +365,7 @@ void ElectedCore::vote_request(const Message& message, const VoteRequest& reques
 
 void ElectedCore::vote(const Message& message, const Vote& vote) {
   if (!vote.granted) return;
-  const bool free = !hears_leader() && lease_left_ns() <= 0;
+  const bool free = !hears_leader() && lease_left() <= 0s;
   const bool wanted = vote.pre ? pre_ && message.epoch == epoch() + 1 && free
                                : role() == Role::kCandidate && message.epoch == epoch();
   if (!wanted || (vote.pre != pre_)) return;

@@ -15,6 +15,7 @@
 #include <optional>
 #include <set>
 
+#include "base/clock.h"
 #include "replica/consensus/replica_core.h"
 
 namespace holdfast {
@@ -28,10 +29,10 @@ class ElectedCore final : public ReplicaCore {
  public:
   // `members`: as of the base, or of a new group; of a state that is alone there are none. The log
   // behind the base may change them. An
-  // election begins when no leader was heard for options.silent_ns to twice that, drawn anew each
+  // election begins when no leader was heard for options.silence to twice that, drawn anew each
   // time. REQUIRES: that is longer than a lease.
   ElectedCore(const ReplicaOptions& options, const ReplicaState& state, Membership members,
-              LogSource& source, Random& random, int64_t now_ns);
+              LogSource& source, Random& random, BootTime now);
 
   const Membership& membership() const override { return configs_.back().members; }
   const Membership& membership_at(Seq seq) const override;
@@ -56,7 +57,7 @@ class ElectedCore final : public ReplicaCore {
   void policy_found(const Membership& members) override;
   void policy_change(const Membership& to) override;
   void policy_not_whole() override;
-  void policy_slept(int64_t ns) override { deadline_ns_ += ns; }
+  void policy_slept(Duration time) override { deadline_ += time; }
 
   void vote_request(const Message& message, const VoteRequest& request);
   void vote(const Message& message, const Vote& vote);
@@ -73,7 +74,7 @@ class ElectedCore final : public ReplicaCore {
 
   std::vector<Config> configs_;  // the one of the base, then those behind it, in order
   std::set<Member> named_;       // by any of them, even those that were released
-  int64_t deadline_ns_ = 0;      // of the election timer
+  BootTime deadline_;            // of the election timer
   int elections_ = 0;            // in which it has voted since it last knew of a leader
   bool pre_ = false;
   bool transfer_ = false;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 
+#include "base/clock.h"
 #include "replica/consensus/view.h"
 
 namespace holdfast {
@@ -24,7 +25,7 @@ struct RankIs {
 class Ranks {
  public:
   // A member must have been fit to lead for so long before the lead returns to it.
-  static constexpr int64_t kProbationNs = 5'000'000'000;
+  static constexpr Duration kProbation = 5s;
 
   void set(NodeId node, const RankIs& told) { told_[node] = told; }
   RankIs told(NodeId node) const {
@@ -45,16 +46,16 @@ class Probation {
  public:
   // `member` is not valid() if there is none. Returns true each time that one has served its
   // probation.
-  bool passes(const Member& member, int64_t now_ns) {
-    const bool passed = member == member_ && now_ns - since_ns_ >= Ranks::kProbationNs;
-    if (member != member_ || passed) since_ns_ = now_ns;
+  bool passes(const Member& member, BootTime now) {
+    const bool passed = member == member_ && now - since_ >= Ranks::kProbation;
+    if (member != member_ || passed) since_ = now;
     member_ = member;
     return passed && member.valid();
   }
 
  private:
   Member member_;
-  int64_t since_ns_ = 0;
+  BootTime since_;
 };
 
 }  // namespace holdfast

@@ -24,10 +24,10 @@ Status ReplicaCore::may_change(const Membership&) const {
 }
 
 ReplicaCore::ReplicaCore(const ReplicaOptions& options, ReplicaState state, LogSource& source,
-                         Random& random, int64_t now_ns)
+                         Random& random, BootTime now)
     : options_(options),
       random_(random),
-      now_(now_ns),
+      now_(now),
       tail_(source, state.base, std::move(state.log), options.memory_bytes),
       promised_(state.hard_state),
       saved_(state.hard_state),
@@ -36,14 +36,14 @@ ReplicaCore::ReplicaCore(const ReplicaOptions& options, ReplicaState state, LogS
       trusted_(state.trusted && !state.hard_state.distrusted),
       whole_(state.whole),
       started_epoch_(promised_.promised_epoch),
-      leader_heard_ns_(now_ns),
-      granted_ns_(now_ns) {
+      leader_heard_at_(now),
+      granted_at_(now) {
   if (!trusted_) trust_asks_ = random_.next() | 1;
 }
 
-void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
-  if (now_ns - now_ > kAsleepNs) slept(now_ns - now_);
-  now_ = std::max(now_, now_ns);
+void ReplicaCore::step(const Event& event, BootTime now, Actions* actions) {
+  if (now - now_ > kAsleepTime) slept(now - now_);
+  now_ = std::max(now_, now);
   actions_ = actions;
   if (role_ == Role::kPoisoned) {
     if (const auto* read = std::get_if<ReadAsked>(&event)) act(ReadReady{read->token, false});
@@ -72,7 +72,7 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
       if (!core.serving() || !core.has(handover.to)) return;
       if (handover.to == core.self() && !core.options_.coordinated) return;
       core.handover_ = handover;
-      core.handover_since_ns_ = core.now_;
+      core.handover_since_ = core.now_;
       core.check_handover();
     }
     void operator()(const Found& found) const {
@@ -109,10 +109,10 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
     // Only its silence counts anew: no lease is longer for this, and nothing is committed by it.
     void operator()(const MemberBusy& busy) const {
       const bool may_lead = busy.may_lead_from <= core.epoch() || mutant(Mutant::kBusyIsLeader);
-      if (core.leader_ == busy.member && may_lead) core.leader_heard_ns_ = core.now_;
-      if (core.has(busy.member)) core.busy_heard_ns_ = core.now_;
+      if (core.leader_ == busy.member && may_lead) core.leader_heard_at_ = core.now_;
+      if (core.has(busy.member)) core.busy_heard_at_ = core.now_;
       const auto peer = core.peers_.find(busy.member);
-      if (peer != core.peers_.end()) peer->second.heard_ns = core.now_;
+      if (peer != core.peers_.end()) peer->second.heard_at = core.now_;
     }
     void operator()(const StateWhole& state) const {
       core.whole_ = state.whole;
@@ -132,22 +132,22 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
 
 // A replica that does not run hears nothing and sees no write complete, so that time tells little
 // about the other members or the device. Leases run on.
-void ReplicaCore::slept(int64_t ns) {
+void ReplicaCore::slept(Duration time) {
   // An election may need this replica, so it misses its leader after a few sleeps, however long
   // the timeout is.
   constexpr int64_t kSleepsPerTimeout = 5;
-  const int64_t excused_ns = std::max<int64_t>(0, ns - options_.silent_ns / kSleepsPerTimeout);
-  leader_heard_ns_ += excused_ns;
-  policy_slept(excused_ns);
-  ns -= kCountedOfSleepNs;
-  led_since_ns_ += ns;
+  const Duration excused = std::max(Duration(), time - options_.silence / kSleepsPerTimeout);
+  leader_heard_at_ += excused;
+  policy_slept(excused);
+  time -= kCountedOfSleep;
+  led_since_ += time;
   for (auto& [id, peer] : peers_) {
-    peer.heard_ns += ns;
-    peer.stuck_ns += ns;
+    peer.heard_at += time;
+    peer.stuck_at += time;
   }
-  device_wrote_ns_ = std::min(device_wrote_ns_, now_) + ns;
-  for (Outstanding& each : log_writes_) each.since_ns += ns;
-  for (auto& [write, save] : saves_) save.second += ns;
+  device_wrote_at_ = std::min(device_wrote_at_, now_) + time;
+  for (Outstanding& each : log_writes_) each.since += time;
+  for (auto& [write, save] : saves_) save.second += time;
 }
 
 void ReplicaCore::receive(const Message& message) {
@@ -188,7 +188,7 @@ bool ReplicaCore::from_leader(const Message& message) {
     HF_ASSERT(!leader_.valid() || mutant(Mutant::kObeyOldEpoch));  // R5
     follow(message.from);
   }
-  leader_heard_ns_ = now_;
+  leader_heard_at_ = now_;
   return true;
 }
 
@@ -235,7 +235,7 @@ void ReplicaCore::follow(const Member& leader) {
   matched_ = 0;
   acknowledged_ = 0;
   leader_commit_ = 0;
-  leader_heard_ns_ = now_;
+  leader_heard_at_ = now_;
   set_role(Role::kBackup);
 }
 
@@ -279,8 +279,8 @@ void ReplicaCore::append_local(const LogSlice& slice) {
   const uint64_t write = next_write_++;
   const uint64_t bytes = slice.entries.size();
   log_write_bytes_ += bytes;
-  const auto needs_ns = static_cast<int64_t>(log_write_bytes_) * ReplicaOptions::kDiskNsPerByte;
-  log_writes_.push_back({write, now_ + needs_ns, slice.last.seq, bytes});
+  const Duration needs = static_cast<int64_t>(log_write_bytes_) * ReplicaOptions::kDiskTimePerByte;
+  log_writes_.push_back({write, now_ + needs, slice.last.seq, bytes});
   act(AppendLog{write, slice});
 }
 
@@ -304,16 +304,17 @@ bool ReplicaCore::wants_snapshot(const LogPosition& upto) const {
   return !own.ok() || own.value() != upto;
 }
 
-int64_t ReplicaCore::disk_stalls_ns() const {
-  int64_t oldest = INT64_MAX;
-  if (!log_writes_.empty()) oldest = log_writes_.front().since_ns;
+BootTime ReplicaCore::disk_stalls_at() const {
+  BootTime oldest = BootTime::max();
+  if (!log_writes_.empty()) oldest = log_writes_.front().since;
   if (!saves_.empty()) oldest = std::min(oldest, saves_.begin()->second.second);
-  return oldest == INT64_MAX ? oldest : std::max(oldest, device_wrote_ns_) + options_.disk_stall_ns;
+  return oldest == BootTime::max() ? oldest
+                                   : std::max(oldest, device_wrote_at_) + options_.stalled_after;
 }
 
-int64_t ReplicaCore::lease_left_ns() const {
-  const int64_t most = options_.lease_ns + options_.lease_ns / ReplicaOptions::kDrift;
-  return std::max<int64_t>(0, granted_ns_ + most - now_);
+Duration ReplicaCore::lease_left() const {
+  const Duration most = options_.lease_time + options_.lease_time / ReplicaOptions::kDrift;
+  return std::max(Duration(), granted_at_ + most - now_);
 }
 
 }  // namespace holdfast

@@ -16,7 +16,7 @@
 //   R6  a read is confirmed by messages sent after it was asked for. Only with `lease_reads` is a
 //       lease enough, which ends before any later leader may begin.
 //
-// Time: nanoseconds of a clock that runs on while the machine sleeps (Clock::boot_ns), read anew
+// Time: that of the clock that runs on while the machine sleeps (Clock::boot), which is read anew
 // for every event. Safety rests on no clock but for leases, which assume that two clocks drift by
 // less than kDrift over one lease.
 //
@@ -33,6 +33,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/random.h"
 #include "engine/engine.h"
 #include "replica/consensus/log_tail.h"
@@ -205,17 +206,17 @@ struct PeerStatus {
   Seq next = 0;     // to be sent
   Seq durable = 0;  // there
   uint64_t in_flight_bytes = 0;
-  int64_t heard_ns = 0;
+  BootTime heard_at = {};
 };
 
 class ReplicaCore {
  public:
-  static constexpr int64_t kNever = INT64_MIN / 2;
+  static constexpr BootTime kNever = BootTime(Duration::min() / 2);
   // Steps are never that far apart: it was stopped, or was not given the processor.
-  static constexpr int64_t kAsleepNs = 100 * ReplicaOptions::kMs;
+  static constexpr Duration kAsleepTime = 100ms;
   // Such a sleep still counts as this much time, because the sleeper listens between two of them.
   // Otherwise a node whose turns are all long would never miss anybody.
-  static constexpr int64_t kCountedOfSleepNs = 20 * ReplicaOptions::kMs;
+  static constexpr Duration kCountedOfSleep = 20ms;
 
   using Actions = std::vector<Action>;
 
@@ -224,7 +225,7 @@ class ReplicaCore {
   ReplicaCore& operator=(const ReplicaCore&) = delete;
 
   // Appends what is to be done to `actions`. Never calls back.
-  void step(const Event& event, int64_t now_ns, Actions* actions);
+  void step(const Event& event, BootTime now, Actions* actions);
 
   const Member& self() const { return options_.self; }
   Role role() const { return role_; }
@@ -254,7 +255,7 @@ class ReplicaCore {
   bool log_idle() const { return log_writes_.empty(); }  // no write of it is on its way
   uint64_t unwritten_bytes() const { return log_write_bytes_; }
   // The device completed a write at that time, perhaps of another shard, so it had not stalled.
-  void device_wrote(int64_t at_ns) { device_wrote_ns_ = std::max(device_wrote_ns_, at_ns); }
+  void device_wrote(BootTime at) { device_wrote_at_ = std::max(device_wrote_at_, at); }
   // Whether its leader is to hear that the device has no room for more data.
   void set_full(bool full) { full_ = full; }
   // This leader has a quorum only with members whose disks are full.
@@ -281,9 +282,9 @@ class ReplicaCore {
   // Other members may want its log, now or later.
   bool has_others() const { return !only_voter() || !learners_.empty(); }
   // Its epoch's leader was heard from lately, or is itself.
-  bool hears_leader(int64_t now_ns) const {
+  bool hears_leader(BootTime now) const {
     return leader_.valid() &&
-           (leader_ == self() || awake(now_ns) - leader_heard_ns_ < options_.silent_ns);
+           (leader_ == self() || awake(now) - leader_heard_at_ < options_.silence);
   }
   // This replica leads no epoch before that one, and never will. The number does not decrease.
   Epoch may_lead_from() const {
@@ -294,21 +295,21 @@ class ReplicaCore {
   // Serves, and everything before its epoch is committed.
   bool ready() const { return serving() && start_committed(); }
   // Proposals may be made: it serves, its quorum and its disk answer, and it hands nothing over.
-  bool accepting(int64_t now_ns) const;
+  bool accepting(BootTime now) const;
   // A member is to lead instead, soon.
   bool hands_over() const { return handover_.has_value(); }
-  bool disk_stalled(int64_t now_ns) const { return awake(now_ns) >= disk_stalls_ns(); }
+  bool disk_stalled(BootTime now) const { return awake(now) >= disk_stalls_at(); }
   // When it will be, as long as nothing happens.
-  int64_t disk_stalls_ns() const;
+  BootTime disk_stalls_at() const;
   // Whether a snapshot of the log up to there may take the place of this one. Not if the log goes
   // on behind it: entries may have been acknowledged there (I26).
   bool wants_snapshot(const LogPosition& upto) const;
   // Until when the others have promised not to replace this leader, as long as nothing happens.
-  int64_t lease_end_ns() const;
+  BootTime lease_end() const;
   // Whether the lease is proof that this replica leads. Otherwise it only makes that likely.
   bool trusts_lease() const;
   // Such a proof covers this instant. The clock must have been read after the request came in.
-  bool lease_valid(int64_t now_ns) const { return trusts_lease() && now_ns < lease_end_ns(); }
+  bool lease_valid(BootTime now) const { return trusts_lease() && now < lease_end(); }
   // What has been read so far may be shown when confirmed() has reached the round that this
   // returns. A leader does not hand over before that. REQUIRES: serving().
   uint64_t await_round() { return awaited_round_ = round_ + 1; }
@@ -322,7 +323,7 @@ class ReplicaCore {
  protected:
   // All outlive the core.
   ReplicaCore(const ReplicaOptions& options, ReplicaState state, LogSource& source, Random& random,
-              int64_t now_ns);
+              BootTime now);
 
   struct Peer {
     enum State : uint8_t { kMatching, kReplicating, kSnapshot };
@@ -336,22 +337,22 @@ class ReplicaCore {
     };
 
     State state = kMatching;
-    LogPosition sent;            // the last entry that was, or that both have
-    Seq common = 0;              // both had it when that was last found out
-    int64_t probed_ns = kNever;  // whether entries were lost was asked
-    uint64_t read = 0;           // of the entries behind it, on its way; 0: none
-    Seq durable = 0;             // there, in this epoch
+    LogPosition sent;             // the last entry that was, or that both have
+    Seq common = 0;               // both had it when that was last found out
+    BootTime probed_at = kNever;  // whether entries were lost was asked
+    uint64_t read = 0;            // of the entries behind it, on its way; 0: none
+    Seq durable = 0;              // there, in this epoch
     uint64_t match_round = 0;
-    int64_t match_sent_ns = 0;
+    BootTime match_sent_at = {};
     uint64_t asked = 0;  // by a MatchPoint
     std::deque<InFlight> in_flight;
     uint64_t in_flight_bytes = 0;
     std::deque<Round> rounds;
-    uint64_t round_ok = 0;              // newest that was answered
-    int64_t round_ok_sent_ns = kNever;  // when that one was sent
-    bool is_quick = false;              // It was needed for the last round that was confirmed.
-    int64_t heard_ns = kNever;
-    int64_t stuck_ns = kNever;  // when it last answered as one that counts for no write
+    uint64_t round_ok = 0;               // newest that was answered
+    BootTime round_ok_sent_at = kNever;  // when that one was sent
+    bool is_quick = false;               // It was needed for the last round that was confirmed.
+    BootTime heard_at = kNever;
+    BootTime stuck_at = kNever;  // when it last answered as one that counts for no write
     bool full = false;
   };
 
@@ -369,11 +370,11 @@ class ReplicaCore {
   virtual void policy_found(const Membership&) {}
   virtual void policy_change(const Membership&) {}
   virtual void policy_not_whole() {}
-  virtual void policy_slept(int64_t /*ns*/) {}  // That time was no silence of the leader.
+  virtual void policy_slept(Duration /*time*/) {}  // That time was no silence of the leader.
   virtual void policy_learner(const Member&) {}
 
   // --- both ways ---
-  int64_t now() const { return now_; }
+  BootTime now() const { return now_; }
   Random& random() { return random_; }
   template <typename Action>
   void act(Action action) {
@@ -409,12 +410,12 @@ class ReplicaCore {
   bool start_durable() const { return start_durable_; }
   // Whether W members, self counted, that are good for that were heard from after that instant.
   enum class GoodFor : uint8_t { kReads, kWrites, kMoreData };
-  bool heard_quorum(GoodFor use, int64_t since_ns) const;
+  bool heard_quorum(GoodFor use, BootTime since) const;
   // What a lease that was granted to others may still last.
-  int64_t lease_left_ns() const;
-  int64_t leader_heard_ns() const { return leader_heard_ns_; }
-  int64_t busy_heard_ns() const { return busy_heard_ns_; }
-  int64_t led_since_ns() const { return led_since_ns_; }
+  Duration lease_left() const;
+  BootTime leader_heard_at() const { return leader_heard_at_; }
+  BootTime busy_heard_at() const { return busy_heard_at_; }
+  BootTime led_since() const { return led_since_; }
   // No lease for the rest of the epoch: somebody was told to lead without waiting for it, and that
   // word may be heard late, when the handover was given up.
   void renounce_lease() { lease_renounced_ = true; }
@@ -425,7 +426,7 @@ class ReplicaCore {
   const HandOver* handing_over() const { return handover_ ? &*handover_ : nullptr; }
   // As while it hands over, to nobody whom it knows.
   void take_no_proposals() {
-    if (!handover_) handover_since_ns_ = now_;
+    if (!handover_) handover_since_ = now_;
     if (!handover_) handover_ = HandOver{};
   }
   void check_handover();
@@ -436,8 +437,8 @@ class ReplicaCore {
  private:
   struct Outstanding {
     uint64_t write;
-    int64_t since_ns;  // when a slow device would begin to be late with it
-    Seq last;          // durable with it
+    BootTime since;  // when a slow device would begin to be late with it
+    Seq last;        // durable with it
     uint64_t bytes;
   };
   struct Read {
@@ -445,9 +446,9 @@ class ReplicaCore {
     uint64_t round;  // confirms it
   };
 
-  void slept(int64_t ns);
+  void slept(Duration time);
   // The time up to which silence counts, before a step has seen that it slept.
-  int64_t awake(int64_t now_ns) const { return std::min(now_ns, now_ + kAsleepNs); }
+  BootTime awake(BootTime now) const { return std::min(now, now_ + kAsleepTime); }
   void receive(const Message& message);
   bool from_leader(const Message& message);
   // replica_follower.cc
@@ -491,7 +492,7 @@ class ReplicaCore {
 
   ReplicaOptions options_;
   Random& random_;
-  int64_t now_;
+  BootTime now_;
   Actions* actions_ = nullptr;
 
   LogTail tail_;
@@ -511,17 +512,17 @@ class ReplicaCore {
   uint64_t next_write_ = 1;
   std::deque<Outstanding> log_writes_;
   uint64_t log_write_bytes_ = 0;  // of all of them
-  int64_t device_wrote_ns_ = kNever;
-  int64_t busy_heard_ns_ = kNever;  // from any voter
-  std::map<uint64_t, std::pair<HardState, int64_t>> saves_;
+  BootTime device_wrote_at_ = kNever;
+  BootTime busy_heard_at_ = kNever;  // from any voter
+  std::map<uint64_t, std::pair<HardState, BootTime>> saves_;
   std::vector<Message> deferred_;  // wait for the newest promise
 
   // As a follower.
   Seq matched_ = 0;       // same as the leader's up to here
   Seq acknowledged_ = 0;  // told so
   Seq leader_commit_ = 0;
-  int64_t leader_heard_ns_;
-  int64_t granted_ns_;  // when a lease was granted last; at start: it may have been just before
+  BootTime leader_heard_at_;
+  BootTime granted_at_;  // when a lease was granted last; at start: it may have been just before
 
   // As a leader.
   std::vector<Member> members_, learners_;
@@ -538,14 +539,14 @@ class ReplicaCore {
   uint64_t beat_round_ = 0;     // the newest that was sent to all
   uint64_t match_round_ = 0;
   uint64_t reads_asked_ = 0;
-  std::deque<std::pair<uint64_t, int64_t>> rounds_;  // some of them, with the time of each
-  int64_t beat_ns_ = 0;
-  int64_t led_since_ns_ = 0;
+  std::deque<std::pair<uint64_t, BootTime>> rounds_;  // some of them, with the time of each
+  BootTime beat_at_;
+  BootTime led_since_;
   bool lease_renounced_ = false;
   bool copies_are_full_ = false;
   std::deque<Read> reads_;  // in order of their rounds
   std::optional<HandOver> handover_;
-  int64_t handover_since_ns_ = 0;
+  BootTime handover_since_;
 };
 
 }  // namespace holdfast

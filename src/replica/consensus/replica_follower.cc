@@ -139,7 +139,7 @@ void ReplicaCore::on(const Message& message, const Heartbeat& heartbeat) {
   // stay so for long, and reads should go on meanwhile.
   const bool stuck = disk_stalled(now_);
   if (!promise_durable() || (stuck && !full_)) return;
-  granted_ns_ = now_;
+  granted_at_ = now_;
   send(message.from, HeartbeatOk{heartbeat.round, acknowledged(), matched_, full_, stuck});
   // Only a LogMatch restores trust, and a leader that sees no entry missing sends none unasked.
   if (!trusted_ && trust_from_ == 0) send(message.from, PrepareReject{});

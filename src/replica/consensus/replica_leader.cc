@@ -39,8 +39,8 @@ void ReplicaCore::lead(Role role, std::string_view start_payload) {
   active_ = false;
   start_durable_ = false;
   rounds_.clear();
-  beat_ns_ = 0;
-  led_since_ns_ = now_;
+  beat_at_ = {};
+  led_since_ = now_;
   lease_renounced_ = false;
   epoch_start_ = last().seq + 1;
   set_role(role);
@@ -61,7 +61,7 @@ void ReplicaCore::lead_alone() {
   leader_ = self();
   role_ = Role::kPrimary;
   committed_ = last();
-  led_since_ns_ = now_;
+  led_since_ = now_;
   active_ = start_durable_ = true;
   tail_.keep(0);
 }
@@ -117,13 +117,13 @@ void ReplicaCore::begin_match(const Member& id, Peer& peer) {
 
 // Sent again it is the same round: the answer may take longer than the patience.
 void ReplicaCore::send_match(const Member& id, Peer& peer) {
-  peer.match_sent_ns = now_;
+  peer.match_sent_at = now_;
   send(id, LogMatch{peer.match_round, tail_.summary(), peer.asked});
 }
 
 void ReplicaCore::on(const Message& message, const MatchPoint& point) {
   Peer& peer = peers_[message.from];
-  peer.heard_ns = now_;
+  peer.heard_at = now_;
   if (peer.state != Peer::kMatching || point.round != peer.match_round) return;
   if (point.asks != 0 && point.asks != peer.asked) {
     peer.asked = point.asks;
@@ -199,7 +199,7 @@ void ReplicaCore::peer_has(Peer& peer, Seq durable, Seq matched) {
 
 void ReplicaCore::on(const Message& message, const PrepareOk& ok) {
   Peer& peer = peers_[message.from];
-  peer.heard_ns = now_;
+  peer.heard_at = now_;
   peer_has(peer, ok.durable, ok.matched);
   copied(message.from);
 }
@@ -214,7 +214,7 @@ void ReplicaCore::copied(const Member& id) {
 
 void ReplicaCore::on(const Message& message, const PrepareReject&) {
   Peer& peer = peers_[message.from];
-  peer.heard_ns = now_;
+  peer.heard_at = now_;
   if (peer.state == Peer::kReplicating) begin_match(message.from, peer);
 }
 
@@ -267,10 +267,10 @@ Value ReplicaCore::reached_by(size_t others, Value Peer::* field, Value none) co
 }
 
 void ReplicaCore::beat() {
-  beat_ns_ = now_;
+  beat_at_ = now_;
   const uint64_t round = beat_round_ = ++round_;
   // Reads may have rounds follow each other fast: not each is remembered.
-  const bool kept = rounds_.empty() || now_ - rounds_.back().second >= options_.heartbeat_ns / 2;
+  const bool kept = rounds_.empty() || now_ - rounds_.back().second >= options_.heartbeat / 2;
   if (kept) rounds_.emplace_back(round, now_);
   if (rounds_.size() > kRoundsKept) rounds_.pop_front();
   for (auto& [id, peer] : peers_) {
@@ -301,7 +301,7 @@ void ReplicaCore::note_quick_members(uint64_t round) {
 
 void ReplicaCore::on(const Message& message, const HeartbeatOk& ok) {
   Peer& peer = peers_[message.from];
-  (ok.stuck ? peer.stuck_ns : peer.heard_ns) = now_;
+  (ok.stuck ? peer.stuck_at : peer.heard_at) = now_;
   if (std::exchange(peer.full, ok.full) != ok.full) look_at_room();
   peer_has(peer, ok.durable, ok.matched);
   if (ok.round > peer.round_ok && ok.round <= round_) {
@@ -310,7 +310,7 @@ void ReplicaCore::on(const Message& message, const HeartbeatOk& ok) {
     const auto sent = std::find_if(rounds_.rbegin(), rounds_.rend(),
                                    [&](const auto& round) { return round.first <= ok.round; });
     if (sent != rounds_.rend()) {
-      peer.round_ok_sent_ns = mutant(Mutant::kLeaseFromReply) ? now_ : sent->second;
+      peer.round_ok_sent_at = mutant(Mutant::kLeaseFromReply) ? now_ : sent->second;
     }
   }
   while (peer.rounds.size() > 1 && peer.rounds[1].number <= ok.round) peer.rounds.pop_front();
@@ -326,24 +326,24 @@ void ReplicaCore::on(const Message& message, const HeartbeatOk& ok) {
 // log).
 void ReplicaCore::look_for_loss(const Member& id, Peer& peer, Seq matched) {
   const bool anew = matched < std::max<Seq>(peer.common, 1);
-  if (anew && now_ - peer.match_sent_ns >= options_.silent_ns) {
+  if (anew && now_ - peer.match_sent_at >= options_.silence) {
     begin_match(id, peer);
-  } else if (!anew && now_ - peer.probed_ns >= 2 * options_.heartbeat_ns) {
-    peer.probed_ns = now_;
+  } else if (!anew && now_ - peer.probed_at >= 2 * options_.heartbeat) {
+    peer.probed_at = now_;
     send(id, Prepare{peer.sent, nullptr, committed_.seq});
   }
 }
 
 void ReplicaCore::leader_tick() {
   look_at_room();
-  if (handover_ && now_ - handover_since_ns_ > options_.handover_ns) handover_.reset();
+  if (handover_ && now_ - handover_since_ > options_.handover_time) handover_.reset();
   if (disk_stalled(now_) && !mutant(Mutant::kBeatWithStalledDisk)) return;  // look dead (I18)
   for (auto& [id, peer] : peers_) {
     const bool waiting = peer.state == Peer::kMatching;
-    if (waiting && now_ - peer.match_sent_ns >= 2 * options_.heartbeat_ns) send_match(id, peer);
+    if (waiting && now_ - peer.match_sent_at >= 2 * options_.heartbeat) send_match(id, peer);
   }
   const bool is_late = confirmed_ < round_ && round_ == ticked_round_ && round_ != beat_round_;
-  if (is_late || now_ - beat_ns_ >= options_.heartbeat_ns) beat();
+  if (is_late || now_ - beat_at_ >= options_.heartbeat) beat();
   if (may_begin_round()) begin_read_round();
   ticked_round_ = round_;
 }
@@ -353,22 +353,22 @@ std::vector<PeerStatus> ReplicaCore::peer_status() const {
   std::vector<PeerStatus> all;
   for (const auto& [id, peer] : peers_) {
     all.push_back({id, kStates[peer.state], peer.sent.seq + 1, peer.durable, peer.in_flight_bytes,
-                   peer.heard_ns});
+                   peer.heard_at});
   }
   return all;
 }
 
-bool ReplicaCore::heard_quorum(GoodFor use, int64_t since_ns) const {
+bool ReplicaCore::heard_quorum(GoodFor use, BootTime since) const {
   uint32_t heard = has(self()) ? 1 : 0;
   for (const auto& [id, peer] : peers_) {
     if (!has(id) || (use == GoodFor::kMoreData && peer.full)) continue;
-    if (peer.heard_ns > since_ns || (use == GoodFor::kReads && peer.stuck_ns > since_ns)) ++heard;
+    if (peer.heard_at > since || (use == GoodFor::kReads && peer.stuck_at > since)) ++heard;
   }
   return heard >= write_quorum_;
 }
 
 void ReplicaCore::look_at_room() {
-  const int64_t since = now_ - options_.quorum_lost_ns;
+  const BootTime since = now_ - options_.quorum_lost_after;
   copies_are_full_ =
       !heard_quorum(GoodFor::kMoreData, since) && heard_quorum(GoodFor::kReads, since);
 }
@@ -379,15 +379,15 @@ bool ReplicaCore::nearly_caught_up(const Member& member) const {
   if (found == peers_.end()) return false;
   const Peer& peer = found->second;
   return peer.state == Peer::kReplicating && peer.durable != 0 &&
-         peer.durable + kNearEntries > last().seq && now_ - peer.heard_ns < options_.silent_ns;
+         peer.durable + kNearEntries > last().seq && now_ - peer.heard_at < options_.silence;
 }
 
-bool ReplicaCore::accepting(int64_t now_ns) const {
+bool ReplicaCore::accepting(BootTime now) const {
   if (!serving() || !start_committed() || handover_) return false;
   if (only_voter()) return true;
-  if (disk_stalled(now_ns)) return false;
-  const int64_t since = awake(now_ns) - options_.quorum_lost_ns;
-  return led_since_ns_ > since || heard_quorum(GoodFor::kWrites, since);
+  if (disk_stalled(now)) return false;
+  const BootTime since = awake(now) - options_.quorum_lost_after;
+  return led_since_ > since || heard_quorum(GoodFor::kWrites, since);
 }
 
 // A leader that is its own quorum has a lease that rests on no clock.
@@ -402,18 +402,18 @@ bool ReplicaCore::is_confirmed_by(const Message& message) const {
          write_quorum_ <= (has(self()) ? 2U : 1U);
 }
 
-int64_t ReplicaCore::lease_end_ns() const {
-  if (mutant(Mutant::kReadWithoutLease) && serving() && start_committed()) return INT64_MAX;
+BootTime ReplicaCore::lease_end() const {
+  if (mutant(Mutant::kReadWithoutLease) && serving() && start_committed()) return BootTime::max();
   if (lease_renounced_ || !serving()) return kNever;
   if (handover_ && !mutant(Mutant::kHandoverKeepsLease)) return kNever;
   if (!start_committed() && !mutant(Mutant::kReadBeforeStart)) return kNever;
-  if (only_voter()) return INT64_MAX;
+  if (only_voter()) return BootTime::max();
   // A leader whom the newest members leave out is none of the W.
   const size_t others = write_quorum_ - (has(self()) && write_quorum_ != 0 ? 1 : 0);
-  if (others == 0) return disk_stalls_ns();  // whoever could lead instead has to ask this one first
-  const int64_t sent_ns = reached_by(others, &Peer::round_ok_sent_ns, kNever);
-  const int64_t lasts = options_.lease_ns - options_.lease_ns / ReplicaOptions::kDrift;
-  return std::min(sent_ns + lasts, disk_stalls_ns());
+  if (others == 0) return disk_stalls_at();  // whoever could lead instead has to ask this one first
+  const BootTime sent_at = reached_by(others, &Peer::round_ok_sent_at, kNever);
+  const Duration lasts = options_.lease_time - options_.lease_time / ReplicaOptions::kDrift;
+  return std::min(sent_at + lasts, disk_stalls_at());
 }
 
 // The newest round that W members, self counted, have answered.

@@ -121,7 +121,7 @@ void Devices::prepare(std::string name, uint64_t bytes, ShardId shard, Prepared 
 }
 
 void Devices::step_soon() {
-  reactor_.run_after(1, lifetime_.guard([this] { step(); }));
+  reactor_.run_after(1ms, lifetime_.guard([this] { step(); }));
 }
 
 void Devices::step() {
@@ -198,7 +198,7 @@ Status Devices::drop(std::string_view name) {
   Device& device = *dropped_.emplace_back(std::move(devices_.extract(found).mapped()));
   device.shard().submit();
   // Not within the engine's own call, in which a checkpoint ends.
-  const Task close = lifetime_.guard([this, &device, directory] {
+  const auto close = lifetime_.guard([this, &device, directory] {
     device.close();
     if (device.shard().replica() != nullptr) device.shard().end();
     // Another one may have the name at once.
@@ -213,14 +213,14 @@ Status Devices::drop(std::string_view name) {
 // A piece of the files at a time: the file system takes long to give a large one up.
 void Devices::remove_later(const std::string& directory) {
   constexpr uint64_t kPieceBytes = 16 << 20;
-  constexpr int64_t kPauseMs = 20;
+  constexpr Duration kPause = 20ms;
   const Result<std::vector<std::string>> files = disk_.list(directory);
   for (size_t i = 0; files.ok() && i < files.value().size(); ++i) {
     const auto file = disk_.open(directory + "/" + files.value()[i], {});
     const Result<uint64_t> size = file.ok() ? file.value()->size() : file.status();
     if (!size.ok() || size.value() <= kPieceBytes) continue;
     if (!file.value()->truncate(size.value() - kPieceBytes).ok()) continue;
-    reactor_.run_after(kPauseMs, lifetime_.guard([this, directory] { remove_later(directory); }));
+    reactor_.run_after(kPause, lifetime_.guard([this, directory] { remove_later(directory); }));
     return;
   }
   const Status removed = remove(directory);

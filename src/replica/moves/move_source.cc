@@ -61,7 +61,7 @@ uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
 }
 
 MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
-                       size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room, SendChunk send)
+                       size_t chunk_bytes, Pause pause, HasRoom has_room, SendChunk send)
     : reactor_(reactor),
       shard_(shard),
       slots_(move.slots),
@@ -69,7 +69,7 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
       move_(move.id),
       wants_libraries_(pull.wants_libraries),
       chunk_bytes_(chunk_bytes),
-      pause_ns_(std::move(pause_ns)),
+      pause_(std::move(pause)),
       has_room_(std::move(has_room)),
       send_(std::move(send)),
       share_(reactor.clock()) {
@@ -162,10 +162,10 @@ bool MoveSource::rests() {
   if (copied() || shard_.last_seq() - log_->at().seq > kFarBehind) return false;
   if (shard_.brakes().hold()) return false;
   if (!shard_.replica()->core().tail().in_memory(log_->at().seq + 1)) return false;
-  const int64_t left_ns = sent_ns_ + pause_ns_() - reactor_.clock().mono_ns();
-  if (left_ns <= 0) return false;
+  const Duration time_left = sent_at_ + pause_() - reactor_.clock().mono();
+  if (time_left <= 0s) return false;
   if (!std::exchange(rests_, true)) {
-    reactor_.run_after(1 + left_ns / kNsPerMs, lifetime_.guard([this] {
+    reactor_.run_after(time_left, lifetime_.guard([this] {
       rests_ = false;  // work() is called at the end of the turn
     }));
   }
@@ -202,8 +202,8 @@ bool MoveSource::step() {
   const Keyspace& keyspace = shard_.keyspace();
   const bool given = copied() && keyspace.catalog().holdings().part.role == MovePart::kGives &&
                      log_->at().seq >= keyspace.catalog().shaped_at();
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (given || now_ns - sent_ns_ >= kQuietNs) {  // the target hears that it goes on
+  const MonoTime now = reactor_.clock().mono();
+  if (given || now - sent_at_ >= kQuietTime) {  // the target hears that it goes on
     writer_.begin({});
     writer_.end();
     ended_ = given;
@@ -224,7 +224,7 @@ void MoveSource::send(Bytes effects) {
                .given = ended_,
                .counts = ended_ ? count_by_slot(shard_.keyspace(), slots_) : 0,
                .effects = std::move(effects)};
-  sent_ns_ = reactor_.clock().mono_ns();
+  sent_at_ = reactor_.clock().mono();
   send_(std::move(chunk));
 }
 
@@ -239,9 +239,9 @@ uint64_t MoveSource::keys_left() const {
 
 // As many as make a chunk, all as they are now.
 void MoveSource::gather() {
-  constexpr int64_t kAgainNs = 100'000'000;
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (now_ns - unreadable_ns_ < kAgainNs) return;
+  constexpr Duration kAgain = 100ms;
+  const MonoTime now = reactor_.clock().mono();
+  if (now - unreadable_at_ < kAgain) return;
   try {
     if (paging_) gather_pages();
     if (paging_) return;
@@ -250,7 +250,7 @@ void MoveSource::gather() {
     if (!images_.empty()) return;
     reader_->read([this](DbId db, const Object& object) { return add_key(db, object); });
   } catch (const ValueUnreadable&) {  // the other members are asked for it
-    unreadable_ns_ = now_ns;
+    unreadable_at_ = now;
   }
   close_images();
   if (images_.empty()) next_ = reader_->place();  // there was nothing
@@ -509,12 +509,12 @@ void MoveSource::take(const Effect& effect) {
 
 // What the target may lack grows with the time that it lacks that much: every move ends.
 bool MoveSource::may_give() {
-  constexpr int64_t kDoubledNs = 250'000'000;
+  constexpr Duration kDoubledTime = 250ms;
   constexpr uint64_t kEntries = 256, kChunks = 4;
   if (!copied() || ended_) return false;
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (copied_ns_ == 0) copied_ns_ = now_ns;
-  const int64_t doubled = std::min<int64_t>((now_ns - copied_ns_) / kDoubledNs, 40);
+  const MonoTime now = reactor_.clock().mono();
+  if (copied_at_ == MonoTime()) copied_at_ = now;
+  const int64_t doubled = std::min<int64_t>((now - copied_at_) / kDoubledTime, 40);
   // A very large value may be all that a chunk has.
   return shard_.last_seq() - log_->at().seq <= kEntries << doubled &&
          sent_ - acknowledged_ <= std::min(kChunks << doubled, kWindow) &&

@@ -44,12 +44,12 @@ class MoveSource {
   static constexpr size_t kChunkBytes = 64 << 10;
   using SendChunk = std::function<void(Pulled chunk)>;
   // How long clients are to have to themselves between two chunks.
-  using PauseNs = std::function<int64_t()>;
+  using Pause = std::function<Duration()>;
   using HasRoom = std::function<bool()>;  // for one more chunk, of any size
 
   // The shard outlives it, and has the slots.
   MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
-             PauseNs pause_ns, HasRoom has_room, SendChunk send);
+             Pause pause, HasRoom has_room, SendChunk send);
   MoveSource(const MoveSource&) = delete;
   MoveSource& operator=(const MoveSource&) = delete;
 
@@ -64,7 +64,7 @@ class MoveSource {
   static constexpr uint64_t kWindow = 32;
   // On their way, too, but for one large value.
   static constexpr uint64_t kMostBytes = 4 << 20;
-  static constexpr int64_t kQuietNs = 200'000'000;
+  static constexpr Duration kQuietTime = 200ms;
 
   // The first slot that the target does not have whole.
   uint32_t next_slot() const;
@@ -99,7 +99,7 @@ class MoveSource {
   const MoveId move_;
   const bool wants_libraries_;
   const size_t chunk_bytes_;
-  const PauseNs pause_ns_;
+  const Pause pause_;
   const HasRoom has_room_;
   const SendChunk send_;
   TimeShare share_;
@@ -138,7 +138,7 @@ class MoveSource {
 
   std::string text_;
   EntryWriter writer_{&text_};
-  int64_t unreadable_ns_ = 0;  // when a value was found to be
+  MonoTime unreadable_at_;  // when a value was found to be
   // False until the target has what belongs to no slot: it has to begin anew till then.
   bool begun_ = false;
 
@@ -150,9 +150,9 @@ class MoveSource {
   std::deque<Sent> unacknowledged_;  // chunks
   uint64_t unacknowledged_bytes_ = 0;
 
-  int64_t sent_ns_ = 0;
+  MonoTime sent_at_;
   bool rests_ = false;  // it is woken
-  int64_t copied_ns_ = 0;
+  MonoTime copied_at_;
   bool ended_ = false;  // the last chunk was sent, or the stream cannot go on
   Lifetime lifetime_;
 };

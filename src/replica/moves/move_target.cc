@@ -43,7 +43,7 @@ void MoveTarget::ask() {
   const Holdings& holdings = shard_.keyspace().catalog().holdings();
   stream_ = random_.next() | 1;
   received_ = told_ = 0;
-  heard_ns_ = reactor_.clock().mono_ns();
+  heard_at_ = reactor_.clock().mono();
   chunks_.clear();
   applied_.clear();
   ask_({holdings.part.move, stream_, 0, holdings.part.at, holdings.part.next,
@@ -54,8 +54,8 @@ void MoveTarget::ask() {
 void MoveTarget::receive(const Pulled& chunk) {
   if (stream_ == 0 || chunk.stream != stream_ || chunk.number != received_) return;
   ++received_;
-  patience_ns_ = std::max(patience_ns_, kSilenceNs);
-  heard_ns_ = reactor_.clock().mono_ns();
+  patience_ = std::max(patience_, kSilence);
+  heard_at_ = reactor_.clock().mono();
   chunks_.push_back(chunk);
 }
 
@@ -76,16 +76,16 @@ bool MoveTarget::may_apply(const Pulled& chunk) {
 }
 
 bool MoveTarget::work(bool source_delayed) {
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   // A delay only stops the clock. To set it back would let a source that is often busy, and has
   // missed the request, go unasked for ever.
-  const int64_t passed_ns = now_ns - std::exchange(worked_ns_, now_ns);
-  if (source_delayed) heard_ns_ = std::min(heard_ns_ + passed_ns, now_ns);
+  const Duration passed = now - std::exchange(worked_at_, now);
+  if (source_delayed) heard_at_ = std::min(heard_at_ + passed, now);
   if (stream_ == 0) {
-    patience_ns_ = kFirstSilenceNs;
+    patience_ = kFirstSilence;
     ask();
-  } else if (chunks_.empty() && applied_.empty() && now_ns - heard_ns_ > patience_ns_) {
-    patience_ns_ = std::min(2 * patience_ns_, kMostSilenceNs);
+  } else if (chunks_.empty() && applied_.empty() && now - heard_at_ > patience_) {
+    patience_ = std::min(2 * patience_, kMostSilence);
     ask();
   }
   share_.begin();
@@ -104,7 +104,7 @@ bool MoveTarget::work(bool source_delayed) {
   }
   if (committed != told_) {
     told_ = committed;
-    heard_ns_ = now_ns;  // the source may have waited for that
+    heard_at_ = now;  // the source may have waited for that
     ask_({shard_.keyspace().catalog().holdings().part.move, stream_, committed, {}, 0, false});
   }
   return true;

@@ -42,8 +42,7 @@ class MoveTarget {
  private:
   // So long a stream may be silent; at first, as the source may not know of the move yet, then
   // twice as long each time, as its chunks may be waiting behind much else on a slow link.
-  static constexpr int64_t kSilenceNs = 1'000'000'000, kFirstSilenceNs = 10'000'000,
-                           kMostSilenceNs = 30'000'000'000;
+  static constexpr Duration kSilence = 1s, kFirstSilence = 10ms, kMostSilence = 30s;
 
   void ask();
   bool apply(const Pulled& chunk);
@@ -57,9 +56,9 @@ class MoveTarget {
   uint64_t stream_ = 0;    // 0: none
   uint64_t received_ = 0;  // chunks of it
   uint64_t told_ = 0;      // that are committed
-  int64_t heard_ns_ = 0;   // of the stream, or when it was asked for
-  int64_t worked_ns_ = 0;  // when work() was last called
-  int64_t patience_ns_ = kFirstSilenceNs;
+  MonoTime heard_at_;      // of the stream, or when it was asked for
+  MonoTime worked_at_;     // when work() was last called
+  Duration patience_ = kFirstSilence;
   std::deque<Pulled> chunks_;                     // to be applied
   std::deque<std::pair<Seq, uint64_t>> applied_;  // entries, and how many chunks they complete
   uint64_t keys_left_ = 0;

@@ -57,10 +57,10 @@ void Moves::connected(NodeId node) {
 
 // Messages may be lost, and a stream be silent.
 void Moves::tick_later() {
-  constexpr int64_t kTickMs = 20;
+  constexpr Duration kTick = 20ms;
   if (ticking_ || !move_) return;
   ticking_ = true;
-  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+  reactor_.run_after(kTick, lifetime_.guard([this] {
     ticking_ = false;
     tick_later();  // look() is called at the end of the turn
   }));
@@ -188,12 +188,12 @@ bool Moves::transactions_need(const SlotRange& slots) {
   Holdings left = catalog.holdings();
   left.remove(slots);
   if (holder == nullptr && (!left.slots.empty() || catalog.transactions().empty())) {
-    needed_since_ns_.reset();
+    needed_since_.reset();
     return false;
   }
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  if (!needed_since_ns_) needed_since_ns_ = now_ns;
-  if ((now_ns - *needed_since_ns_) % kNsPerSecond < KeyLocks::kOverdueNs) {
+  const MonoTime now = reactor_.clock().mono();
+  if (!needed_since_) needed_since_ = now;
+  if ((now - *needed_since_) % 1s < KeyLocks::kOverdueTime) {
     shard_.locks().hold_back(slots);
   }
   return true;
@@ -254,12 +254,12 @@ void Moves::refuse() {
 // Until the map says that it is known.
 void Moves::tell_verdict() {
   const Holdings& holdings = shard_.keyspace().catalog().holdings();
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   const bool committed = shard_.keyspace().catalog().shaped_at() <= shard_.commit_seq();
-  const bool told = verdict_told_ == holdings.last_move && now_ns - verdict_told_ns_ < kTellNs;
+  const bool told = verdict_told_ == holdings.last_move && now - verdict_told_at_ < kTellTime;
   if (!committed || told) return;
   verdict_told_ = holdings.last_move;
-  verdict_told_ns_ = now_ns;
+  verdict_told_at_ = now;
   send(Verdict{holdings.last_move, holdings.last_taken});
 }
 
@@ -285,7 +285,7 @@ void Moves::receive(const Message& message) {
     source_.reset();
     source_ = std::make_unique<MoveSource>(
         reactor_, shard_, *move_, *pull, hooks_.chunk_bytes,
-        [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause_ns() : 0; },
+        [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause() : 0s; },
         [this, to = message.from] {
           return hooks_.links.has_room(to, move_->to, FrameType::kPulled);
         },

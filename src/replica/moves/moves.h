@@ -44,7 +44,7 @@ class Moves {
     size_t chunk_bytes = MoveSource::kChunkBytes;
     std::function<bool()> serves_clients;  // this node does
     // How long they are to have to themselves between two chunks.
-    std::function<int64_t()> pause_ns;
+    std::function<Duration()> pause;
   };
 
   // All outlive it.
@@ -67,7 +67,7 @@ class Moves {
   std::optional<ShardLoad> load() const;
 
  private:
-  static constexpr int64_t kTellNs = 50'000'000;
+  static constexpr Duration kTellTime = 50ms;
 
   void look();
   void tell_slots();
@@ -101,8 +101,8 @@ class Moves {
   Seq told_at_ = 0;                 // shaped_at() when slots_changed was called
   bool swept_ = false;
   MoveId verdict_told_ = 0;  // to the source, and when
-  int64_t verdict_told_ns_ = 0;
-  std::optional<int64_t> needed_since_ns_;  // see transactions_need()
+  MonoTime verdict_told_at_;
+  std::optional<MonoTime> needed_since_;  // see transactions_need()
   bool ticking_ = false;
   Lifetime lifetime_;
 };

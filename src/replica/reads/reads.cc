@@ -44,7 +44,7 @@ void Reads::receive(const Message& message) {
 
 bool Reads::may_ask_primary() const {
   const ReplicaCore& core = host_.replica.core();
-  const bool has_rested = host_.reactor.clock().mono_ns() >= rests_until_ns_;
+  const bool has_rested = host_.reactor.clock().mono() >= rests_until_;
   return core.role() == Role::kBackup && host_.hooks.reaches(core.leader()) && has_rested &&
          (!asked_.empty() || host_.committed.last.seq >= index_);
 }
@@ -55,9 +55,10 @@ void Reads::ask_primary() {
   const bool may_ask = may_ask_primary();
   asked_.swap(next_);
   if (!may_ask) return end_question(false);
-  question_ = std::max(question_ + 1, static_cast<uint64_t>(host_.reactor.clock().boot_ns()));
+  question_ = std::max(
+      question_ + 1, static_cast<uint64_t>(host_.reactor.clock().boot().time_since_epoch() / 1ns));
   index_ = 0;
-  patience_ = host_.reactor.run_after(kPatienceMs, lifetime_.guard([this] {
+  patience_ = host_.reactor.run_after(from_ms(kPatienceMs), lifetime_.guard([this] {
     patience_ = 0;
     end_question(false);
   }));
@@ -119,8 +120,8 @@ void Reads::on_applied() {
 
 void Reads::end_question(bool ok) {
   host_.reactor.cancel(std::exchange(patience_, 0));
-  const int64_t now_ns = host_.reactor.clock().mono_ns();
-  if (!ok && now_ns >= rests_until_ns_) rests_until_ns_ = now_ns + kRestNs;
+  const MonoTime now = host_.reactor.clock().mono();
+  if (!ok && now >= rests_until_) rests_until_ = now + kRestTime;
   const std::vector<Done> answered = std::exchange(asked_, {});
   if (!next_.empty()) ask_primary();
   for (const Done& done : answered) done(ok);
@@ -153,10 +154,10 @@ const std::set<std::pair<DbId, std::string>>& Reads::pledged_keys() {
 // --- keys that are in use ---
 
 void Reads::note_use(DbId db, const Object& object) {
-  constexpr int64_t kTellMs = 100;
+  constexpr Duration kTellTime = 100ms;
   constexpr size_t kBytesOfKey = 64, kMessageBytes = KeysUsed::kMaxKeys * kBytesOfKey;
   if (used_.keys.empty())
-    host_.reactor.run_after(kTellMs, lifetime_.guard([this] { tell_uses(); }));
+    host_.reactor.run_after(kTellTime, lifetime_.guard([this] { tell_uses(); }));
   const uint8_t frequency = host_.keyspace.use_clock().frequency(object.access());
   used_.keys.push_back({db, frequency, std::string(object.key())});
   used_bytes_ += kBytesOfKey + object.key().size();

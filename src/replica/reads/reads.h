@@ -74,7 +74,7 @@ class Reads {
 
  private:
   static constexpr int64_t kPatienceMs = 50;
-  static constexpr int64_t kRestNs = kNsPerSecond;
+  static constexpr Duration kRestTime = 1s;
 
   struct Question {
     Member asker;
@@ -102,7 +102,7 @@ class Reads {
   std::vector<Done> asked_, next_;  // wait for the question under way, and for the one after it
   uint64_t question_ = 0;
   Seq index_ = 0;  // the answer to the last question; 0: none has come
-  int64_t rests_until_ns_ = 0;
+  MonoTime rests_until_;
   TimerId patience_ = 0;
 
   std::set<std::pair<DbId, std::string>> pledged_;

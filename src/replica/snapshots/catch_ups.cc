@@ -24,7 +24,7 @@ void CatchUps::began(const Member& to, Seq base) {
   // The log of a device begins long before what is in memory, and is kept until it is trimmed.
   one.held = one.outrun && replica_.core().tail().in_memory(base + 1);
   one.has = base;
-  one.began_ns = one.advanced_ns = now_ns();
+  one.began_at = one.advanced_at = now();
   one.keys_sent = one.keys = one.goal = 0;
   if (one.held) {
     log_warning("writes are slowed until a member has its copy", {{"node", uint64_t{to.node}}});
@@ -34,7 +34,7 @@ void CatchUps::began(const Member& to, Seq base) {
 
 void CatchUps::advanced(const Member& to, uint64_t keys_sent, uint64_t keys) {
   CatchUp& one = of(to);
-  one.advanced_ns = now_ns();
+  one.advanced_at = now();
   one.keys_sent = keys_sent;
   one.keys = keys;
 }
@@ -75,8 +75,8 @@ std::vector<CatchUps::Trouble> CatchUps::troubles() const {
 
 void CatchUps::look_later() {
   if (std::exchange(looking_, true)) return;
-  looked_ns_ = now_ns();
-  reactor_.run_after(kLookMs, lifetime_.guard([this] {
+  looked_at_ = now();
+  reactor_.run_after(from_ms(kLookMs), lifetime_.guard([this] {
     looking_ = false;
     look();
     if (!all_.empty()) look_later();
@@ -93,7 +93,7 @@ void CatchUps::look() {
       at = all_.erase(at);
       continue;
     }
-    if (one.held && now_ns() - one.advanced_ns > kStillNs) {
+    if (one.held && now() - one.advanced_at > kStillTime) {
       log_warning("writes are no longer slowed for a member that makes no progress",
                   {{"node", uint64_t{member.node}}});
       one.held = one.outrun = false;
@@ -103,7 +103,7 @@ void CatchUps::look() {
   }
   hold_log();
   constexpr double kMostSavedS = 0.1;  // a pause of the writers earns no larger burst
-  const double seconds = static_cast<double>(now_ns() - looked_ns_) / kNsPerSecond;
+  const double seconds = to_seconds(now() - looked_at_);
   credit_ = held_behind_ == LogTail::kNothingHeld
                 ? 0
                 : std::min(credit_ + rate * seconds, rate * kMostSavedS);
@@ -115,12 +115,12 @@ bool CatchUps::has_caught_up(CatchUp& one, const PeerStatus& peer) {
   if (one.stage == Stage::kSnapshot || peer.state != "replicating") return false;
   if (peer.durable > one.has) {
     one.has = peer.durable;
-    one.advanced_ns = now_ns();
+    one.advanced_at = now();
   }
   if (peer.durable < one.goal) return false;
-  if (one.goal != 0 && now_ns() - one.goal_ns < kCloseNs) return true;
+  if (one.goal != 0 && now() - one.goal_set_at < kCloseTime) return true;
   one.goal = replica_.core().last().seq;
-  one.goal_ns = now_ns();
+  one.goal_set_at = now();
   return false;
 }
 
@@ -133,7 +133,7 @@ double CatchUps::bytes_per_second(const CatchUp& one) const {
   constexpr uint64_t kMostBytes = 256 << 20;
   const uint64_t memory = std::clamp(limits_.memory_bytes, kLeastBytes, kMostBytes);
   const uint64_t used = std::min(memory, replica_.core().tail().footprint());
-  const double taken_s = static_cast<double>(now_ns() - one.began_ns) / kNsPerSecond;
+  const double taken_s = to_seconds(now() - one.began_at);
   const uint64_t keys_left = one.keys - std::min(one.keys, one.keys_sent);
   const double left_to_sent =
       static_cast<double>(keys_left) / static_cast<double>(one.keys_sent + 1);

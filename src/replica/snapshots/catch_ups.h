@@ -59,9 +59,9 @@ class CatchUps {
   static constexpr uint64_t kLeastBytes = 32 << 20;
   static constexpr int64_t kLookMs = 20;
   // A member has caught up when it is less than this behind the primary.
-  static constexpr int64_t kCloseNs = 1'000'000'000;
+  static constexpr Duration kCloseTime = 1s;
   // Writers are not slowed for a member that makes no progress for so long.
-  static constexpr int64_t kStillNs = 30'000'000'000;
+  static constexpr Duration kStillTime = 30s;
 
   enum class Stage : uint8_t { kWaits, kSnapshot, kLog };
   struct CatchUp {
@@ -71,10 +71,10 @@ class CatchUps {
     bool outrun = false;
     bool held = false;  // the log behind `has` is
     Seq has = 0;        // the base, and then what the member has acknowledged
-    int64_t began_ns = 0, advanced_ns = 0;
+    MonoTime began_at = {}, advanced_at = {};
     uint64_t keys_sent = 0, keys = 0;
-    Seq goal = 0;  // the end of the log at goal_ns
-    int64_t goal_ns = 0;
+    Seq goal = 0;  // the end of the log at goal_set_at
+    MonoTime goal_set_at = {};
   };
 
   CatchUp& of(const Member& member);
@@ -83,7 +83,7 @@ class CatchUps {
   bool has_caught_up(CatchUp& one, const PeerStatus& peer);
   double bytes_per_second(const CatchUp& one) const;
   void hold_log();
-  int64_t now_ns() const { return reactor_.clock().mono_ns(); }
+  MonoTime now() const { return reactor_.clock().mono(); }
 
   Reactor& reactor_;
   Replica& replica_;
@@ -91,7 +91,7 @@ class CatchUps {
   std::map<Member, CatchUp> all_;
   Seq held_behind_ = LogTail::kNothingHeld;
   double credit_ = 0;  // bytes that may still be written; writers wait while it is negative
-  int64_t looked_ns_ = 0;
+  MonoTime looked_at_;
   bool looking_ = false;
   Lifetime lifetime_;
 };

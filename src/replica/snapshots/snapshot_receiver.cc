@@ -53,13 +53,13 @@ SnapshotReceiver::SnapshotReceiver(const SnapshotHost& host, const Member& from,
       from_(from),
       begin_(begin),
       loader_(host.keyspace, begin.base.last.seq, host.memory_is_short),
-      heard_ns_(host.reactor.clock().mono_ns()) {
+      heard_at_(host.reactor.clock().mono()) {
   log_info("receiving a snapshot", {{"node", uint64_t{from.node}}, {"base", begin.base.last.seq}});
   host_.checkpoint.stop(when_under_way(&SnapshotReceiver::forget_old));
   tick_later();
 }
 
-Task SnapshotReceiver::when_under_way(Step step) {
+std::function<void()> SnapshotReceiver::when_under_way(Step step) {
   return lifetime_.guard([this, step] {
     if (under_way()) (this->*step)();
   });
@@ -95,8 +95,8 @@ void SnapshotReceiver::free_old() {
 
 void SnapshotReceiver::make_room() {
   if (!host_.replica.core().log_idle()) {  // what came before this began
-    constexpr int64_t kPollMs = 5;
-    host_.reactor.run_after(kPollMs, when_under_way(&SnapshotReceiver::make_room));
+    constexpr Duration kPollInterval = 5ms;
+    host_.reactor.run_after(kPollInterval, when_under_way(&SnapshotReceiver::make_room));
     return;
   }
   if (host_.engine.info().refs) {
@@ -138,7 +138,7 @@ void SnapshotReceiver::receive(const Message& message) {
   const auto* end = std::get_if<SnapshotEnd>(&message.body);
   const uint64_t id = chunk != nullptr ? chunk->id : end != nullptr ? end->id : 0;
   if (id != begin_.id) return;
-  heard_ns_ = host_.reactor.clock().mono_ns();
+  heard_at_ = host_.reactor.clock().mono();
   if (waiting_.size() >= kMostWaiting) {
     give_up("more of it came than was asked for");
     return;
@@ -278,7 +278,7 @@ void SnapshotReceiver::tell(bool installed) {
 }
 
 void SnapshotReceiver::tick_later() {
-  host_.reactor.run_after(kTickMs, lifetime_.guard([this] {
+  host_.reactor.run_after(kTick, lifetime_.guard([this] {
     if (state_ == State::kInstalled || state_ == State::kEnded) return;
     tick();
     tick_later();
@@ -286,20 +286,20 @@ void SnapshotReceiver::tick_later() {
 }
 
 void SnapshotReceiver::tick() {
-  const int64_t now_ns = host_.reactor.clock().mono_ns();
+  const MonoTime now = host_.reactor.clock().mono();
   if (state_ == State::kGivenUp) {
     // Also where no leader is heard: the shard may have gone from this node, and what is left of
     // its log keeps room from others.
     const bool log_goes_on = host_.replica.core().committed().seq > host_.committed.last.seq;
-    if (log_goes_on || now_ns - heard_ns_ > kPatienceMs * 1'000'000) {
+    if (log_goes_on || now - heard_at_ > from_ms(kPatienceMs)) {
       start_anew("no other snapshot has come");
     }
     return;
   }
   const bool listens = state_ == State::kReceives && ready_ && !busy_;
-  if (!listens) heard_ns_ = now_ns;
-  if (host_.links.is_delayed(from_)) heard_ns_ = std::min(heard_ns_ + kTickMs * kNsPerMs, now_ns);
-  if (now_ns - heard_ns_ > kSilenceMs * 1'000'000) {
+  if (!listens) heard_at_ = now;
+  if (host_.links.is_delayed(from_)) heard_at_ = std::min(heard_at_ + kTick, now);
+  if (now - heard_at_ > kSilence) {
     give_up("no more of it has come");
   } else {
     tell(false);
@@ -325,7 +325,7 @@ void SnapshotReceiver::role_changed() {
 void SnapshotReceiver::give_up(std::string_view why) {
   if (state_ == State::kGivenUp) return;
   state_ = State::kGivenUp;
-  heard_ns_ = host_.reactor.clock().mono_ns();
+  heard_at_ = host_.reactor.clock().mono();
   waiting_.clear();
   log_warning("a snapshot was not finished",
               {{"shard", uint64_t{host_.shard}}, {"reason", std::string(why)}});

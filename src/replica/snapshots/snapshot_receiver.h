@@ -30,6 +30,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "replica/record_loader.h"
 #include "replica/snapshots/snapshots.h"
@@ -55,8 +56,8 @@ class SnapshotReceiver {
   bool installed() const { return state_ == State::kInstalled; }
 
  private:
-  static constexpr int64_t kTickMs = 1000;
-  static constexpr int64_t kSilenceMs = 30'000;
+  static constexpr Duration kTick = 1s;
+  static constexpr Duration kSilence = 30s;
   // For the next one: who sends this one may first have to find out that nobody listens.
   static constexpr int64_t kPatienceMs = 15'000;
   static constexpr size_t kMostWaiting = 64;  // chunks; the sender's window is smaller
@@ -93,7 +94,7 @@ class SnapshotReceiver {
   void give_up(std::string_view why);
   void start_anew(std::string_view why);
   // `step`, unless this is over by then.
-  Task when_under_way(Step step);
+  std::function<void()> when_under_way(Step step);
   // The same, when the engine has done its part.
   Engine::Done when_done(Step step);
 
@@ -109,7 +110,7 @@ class SnapshotReceiver {
   std::vector<RecordWrite> writes_;  // of them
   uint64_t chunks_ = 0, row_count_ = 0;
   uint32_t digest_ = 0;
-  int64_t heard_ns_;
+  MonoTime heard_at_;
   Lifetime lifetime_;
 };
 

@@ -20,7 +20,7 @@ SnapshotSender::SnapshotSender(const SnapshotHost& host, CatchUps& catch_ups, co
       on_ended_(std::move(ended)),
       id_(host.random.next() | 1),
       base_(host.base().last.seq),
-      created_ns_(host.reactor.clock().mono_ns()) {
+      created_at_(host.reactor.clock().mono()) {
   host_.reactor.post(later(&SnapshotSender::begin));
   watch();
 }
@@ -56,7 +56,7 @@ void SnapshotSender::begin() {
 
 // Silence is counted in looks, not in time: one long turn of this thread is not the member's fault.
 void SnapshotSender::watch() {
-  host_.reactor.run_after(kLookMs, lifetime_.guard([this] {
+  host_.reactor.run_after(from_ms(kLookMs), lifetime_.guard([this] {
     if (ended_) return;
     const bool is_excused = !has_room() || host_.links.is_delayed(to_);
     if (!has_room()) silent_ = 0;
@@ -166,8 +166,8 @@ ShardReader::Verdict SnapshotSender::take(DbId db, const Object& object) {
   const auto* changes = sends_parts_ ? changes_of(object) : nullptr;
   waits_ = changes != nullptr && *changes != nullptr && host_.checkpoint.running();
   if (waits_) {
-    constexpr int64_t kAgainMs = 10;
-    host_.reactor.run_after(kAgainMs, later(&SnapshotSender::gather_later));
+    constexpr Duration kAgain = 10ms;
+    host_.reactor.run_after(kAgain, later(&SnapshotSender::gather_later));
     return kLater;
   }
   add_row(db, object);
@@ -256,11 +256,11 @@ void SnapshotSender::end(bool installed) {
   host_.reactor.post(lifetime_.guard([this] { reader_.reset(); }));
   if (installed) {
     catch_ups_.installed(to_);
-    const int64_t ns = host_.reactor.clock().mono_ns() - created_ns_;
+    const Duration took = host_.reactor.clock().mono() - created_at_;
     log_info("a snapshot was sent", {{"node", uint64_t{to_.node}},
                                      {"keys", row_count_},
                                      {"bytes", bytes_},
-                                     {"ms", static_cast<uint64_t>(ns / 1'000'000)}});
+                                     {"ms", static_cast<uint64_t>(took / 1ms)}});
   }
   on_ended_(installed);
 }

@@ -26,6 +26,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "replica/shard_reader.h"
 #include "replica/snapshots/snapshot_rows.h"
@@ -86,7 +87,7 @@ class SnapshotSender {
   const std::function<void(bool)> on_ended_;
   const uint64_t id_;
   Seq base_;
-  const int64_t created_ns_;
+  const MonoTime created_at_;
   int silent_ = 0;
   Seq committed_ = 0;  // when it was last looked
   int still_ = 0;

@@ -26,13 +26,13 @@ void Snapshots::sent(const Member& to, bool installed) {
     if (found == senders_.end() || !found->second->ended()) return;
     if (installed) {
       last_base_ = found->second->base();
-      last_installed_ns_ = host_.reactor.clock().mono_ns();
+      last_installed_at_ = host_.reactor.clock().mono();
     }
     senders_.erase(found);
     host_.replica.step(SnapshotSent{to, installed});
   });
   if (senders_.at(to)->hopeless()) {
-    host_.reactor.run_after(kHopelessMs, std::move(report));
+    host_.reactor.run_after(kHopelessTime, std::move(report));
   } else {
     host_.reactor.post(std::move(report));
   }
@@ -86,8 +86,8 @@ bool Snapshots::installing() const { return receiver_ != nullptr && !receiver_->
 
 Seq Snapshots::log_needed() const {
   Seq needed = UINT64_MAX;
-  const int64_t since_ns = host_.reactor.clock().mono_ns() - last_installed_ns_;
-  if (last_base_ != 0 && since_ns < kStartNs) needed = last_base_;
+  const Duration age = host_.reactor.clock().mono() - last_installed_at_;
+  if (last_base_ != 0 && age < kStartTime) needed = last_base_;
   for (const auto& [to, sender] : senders_) {
     if (!sender->ended() && !catch_ups_.holds_log_for(to))
       needed = std::min(needed, sender->base());

@@ -83,8 +83,8 @@ class Snapshots {
   Seq log_needed() const;
 
  private:
-  static constexpr int64_t kStartNs = 60'000'000'000;
-  static constexpr int64_t kHopelessMs = 60'000;  // before a hopeless snapshot is tried again
+  static constexpr Duration kStartTime = 60s;
+  static constexpr Duration kHopelessTime = 60s;  // before a hopeless snapshot is tried again
 
   void sent(const Member& to, bool installed);
 
@@ -93,7 +93,7 @@ class Snapshots {
   std::map<Member, std::unique_ptr<SnapshotSender>> senders_;
   std::unique_ptr<SnapshotReceiver> receiver_;
   Seq last_base_ = 0;  // of the last that was installed somewhere
-  int64_t last_installed_ns_ = 0;
+  MonoTime last_installed_at_;
   Lifetime lifetime_;
 };
 

@@ -62,11 +62,11 @@ void Home::receive(NodeId from, ShardStep& step) {
                 [&step](const auto& writer) { return writer.shard == step.participant; });
 }
 
-bool Home::gives_up(const AttemptId& attempt, int64_t heard_ns) {
-  const int64_t now_ns = clock_.mono_ns();
-  if (now_ns - heard_ns <= (now_ns < slow_until_ns_ ? 3 * slow_ns_ : kSilenceNs)) return false;
-  std::erase_if(given_up_, [now_ns](const auto& each) { return now_ns - each.second > kMemoryNs; });
-  given_up_[attempt] = heard_ns;
+bool Home::gives_up(const AttemptId& attempt, MonoTime heard_at) {
+  const MonoTime now = clock_.mono();
+  if (now - heard_at <= (now < slow_until_ ? 3 * slow_answer_time_ : kSilence)) return false;
+  std::erase_if(given_up_, [now](const auto& each) { return now - each.second > kMemoryTime; });
+  given_up_[attempt] = heard_at;
   return true;
 }
 
@@ -78,8 +78,8 @@ void Home::note_late(const ShardStep& step) {
                                                     : tried->outcome != Tried::kDone)) {
     return;
   }
-  slow_ns_ = std::min(clock_.mono_ns() - found->second, kMemoryNs);
-  slow_until_ns_ = clock_.mono_ns() + kMemoryNs;
+  slow_answer_time_ = std::min(clock_.mono() - found->second, kMemoryTime);
+  slow_until_ = clock_.mono() + kMemoryTime;
   given_up_.erase(found);
 }
 
@@ -97,7 +97,7 @@ void Home::answer(NodeId from, const ShardStep& ask) {
 }
 
 void Home::tell(const AttemptId& attempt, Decision& decision) {
-  decision.told_ns = clock_.mono_ns();
+  decision.told_at = clock_.mono();
   const Seq seq = mutant(Mutant::kSettleUncommitted) ? 0 : decision.seq;
   for (const auto& [shard, pledged_in] : decision.unsettled.writers) {
     sender_.send_after(seq, 0, {attempt, shard, Decided{Decided::kCommit, pledged_in}});
@@ -119,7 +119,7 @@ void Home::tick(const Excused& excused) {
   for (auto next = attempts_.begin(); next != attempts_.end();) next++->second->tick(excused);
   if (decisions_.empty() || !shard_.accepts_writes()) return;
   for (auto& [attempt, decision] : decisions_) {
-    if (decision.seq > shard_.commit_seq() || clock_.mono_ns() - decision.told_ns < kTellNs)
+    if (decision.seq > shard_.commit_seq() || clock_.mono() - decision.told_at < kTellTime)
       continue;
     std::erase_if(decision.unsettled.writers,
                   [this](const auto& writer) { return sender_.links().has_ended(writer.shard); });
@@ -255,9 +255,9 @@ void Attempt::send(ShardId to, ShardStep::Body body) {
   state_ = State::kWaiting;
   Branch& branch = branches_[to];
   branch.awaited = true;
-  branch.heard_ns = home_.clock_.mono_ns();
+  branch.heard_at = home_.clock_.mono();
   if (auto* tries = std::get_if<Try>(&body)) {
-    tries->age_ms = static_cast<uint32_t>((branch.heard_ns - came_ns_) / kNsPerMs);
+    tries->age_ms = static_cast<uint32_t>((branch.heard_at - came_at_) / 1ms);
   }
   const ClusterLinks& links = home_.sender_.links();
   branch.node = links.primary(to);
@@ -391,7 +391,7 @@ void Attempt::receive(ShardStep& step) {
   const auto found = branches_.find(step.participant);
   if (found == branches_.end() || !found->second.awaited) return;
   Branch& branch = found->second;
-  if (step.body == ShardStep::Body(Ask{.busy = true})) branch.heard_ns = home_.clock_.mono_ns();
+  if (step.body == ShardStep::Body(Ask{.busy = true})) branch.heard_at = home_.clock_.mono();
   auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && !pledging_ && tried->round == branch.round) return take(branch, *tried);
   const auto* pledged = std::get_if<Pledged>(&step.body);
@@ -407,9 +407,9 @@ void Attempt::tick(const Excused& excused) {
   if (!home_.shard_.accepts_writes()) return fail(shard_is_silent(id_.home));
   for (auto& [shard, branch] : branches_) {
     if (!branch.awaited) continue;
-    branch.heard_ns = std::min(branch.heard_ns + excused(branch.node), home_.clock_.mono_ns());
+    branch.heard_at = std::min(branch.heard_at + excused(branch.node), home_.clock_.mono());
     if (home_.sender_.links().primary(shard) != branch.node ||
-        home_.gives_up(id_, branch.heard_ns)) {
+        home_.gives_up(id_, branch.heard_at)) {
       return fail(shard_is_silent(shard));
     }
   }

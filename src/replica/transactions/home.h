@@ -24,6 +24,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/clock.h"
 #include "replica/transactions/participant.h"
 
 namespace holdfast {
@@ -55,16 +56,16 @@ class Home {
 
  private:
   friend class Attempt;  // The two are one state machine, but an attempt belongs to its client.
-  static constexpr int64_t kTellNs = 100'000'000;
-  static constexpr int64_t kSilenceNs = 1'000'000'000, kMemoryNs = 60'000'000'000;
+  static constexpr Duration kTellTime = 100ms;
+  static constexpr Duration kSilence = 1s, kMemoryTime = 60s;
 
   struct Decision {
     DecisionRecord unsettled;
     Seq seq = 0;
-    int64_t told_ns = 0;
+    MonoTime told_at = {};
   };
 
-  bool gives_up(const AttemptId& attempt, int64_t heard_ns);
+  bool gives_up(const AttemptId& attempt, MonoTime heard_at);
   void note_late(const ShardStep& step);
   void answer(NodeId from, const ShardStep& ask);
   void tell(const AttemptId& attempt, Decision& decision);
@@ -76,8 +77,9 @@ class Home {
   Participant& own_;
   std::map<AttemptId, Attempt*> attempts_;
   std::map<AttemptId, Decision> decisions_;
-  std::map<AttemptId, int64_t> given_up_;    // for silence, with the time at which that began
-  int64_t slow_ns_ = 0, slow_until_ns_ = 0;  // how long one of their answers took after all
+  std::map<AttemptId, MonoTime> given_up_;  // for silence, with the time at which that began
+  Duration slow_answer_time_ = 0s;          // how long one of their answers took after all
+  MonoTime slow_until_;
   uint64_t last_serial_ = 0, conflicts_ = 0;
 };
 
@@ -151,7 +153,7 @@ class Attempt {
     bool wrote = false, awaited = false;
     std::vector<size_t> calls;  // of this round, by their places
     size_t deferred = 0;        // calls that go before those
-    int64_t heard_ns = 0;
+    MonoTime heard_at = {};
   };
 
   bool awaits_any() const;
@@ -169,7 +171,7 @@ class Attempt {
 
   Home& home_;
   const std::function<void()> wake_;
-  const int64_t came_ns_ = home_.clock_.mono_ns();
+  const MonoTime came_at_ = home_.clock_.mono();
   AttemptId id_;
   State state_ = State::kRunning;
   std::string error_;

@@ -9,10 +9,10 @@
 namespace holdfast {
 namespace {
 
-constexpr KeyLocks::Rank kLast{INT64_MAX, UINT64_MAX};
+constexpr KeyLocks::Rank kLast{MonoTime::max(), UINT64_MAX};
 
-KeyLocks::Rank in_line(const KeyLocks::Owner& owner) { return {owner.came_ns, owner.number}; }
-KeyLocks::Rank as_holder(const KeyLocks::Owner& owner) { return {owner.since_ns, owner.number}; }
+KeyLocks::Rank in_line(const KeyLocks::Owner& owner) { return {owner.came_at, owner.number}; }
+KeyLocks::Rank as_holder(const KeyLocks::Owner& owner) { return {owner.since, owner.number}; }
 
 bool begins_before(const KeyLocks::Line& line, const KeyLocks::Rank& rank) {
   return !line.empty() && line.begin()->first < rank;
@@ -56,21 +56,21 @@ void KeyLocks::enqueue(Owner& owner, std::span<const LockedKey> keys) {
   for (const LockedKey& key : keys) claim(owner, key);
 }
 
-bool KeyLocks::grant(Owner& owner, int64_t now_ns) {
+bool KeyLocks::grant(Owner& owner, MonoTime now) {
   for (const Claim& claim : owner.keys) {
     if (is_contested(claim.key->second, in_line(owner), claim.exclusive)) return false;
     if (!holds_back(claim.slot)) continue;
     candidates_[in_line(owner)] = &owner;
     return false;
   }
-  restore(owner, now_ns);
+  restore(owner, now);
   return true;
 }
 
-void KeyLocks::restore(Owner& owner, int64_t now_ns) {
+void KeyLocks::restore(Owner& owner, MonoTime now) {
   HF_ASSERT(!owner.holds && owner.number != 0);
   owner.holds = true;
-  owner.since_ns = owner.progress_ns = now_ns;
+  owner.since = owner.progress_at = now;
   candidates_.erase(in_line(owner));
   holders_[as_holder(owner)] = &owner;
   for (const Claim& claim : owner.keys) {
@@ -133,11 +133,11 @@ void KeyLocks::note_candidates(const Queue& queue) {
 }
 
 // A holder that has stalled soon is the oldest.
-bool KeyLocks::waits_in_vain(const Owner& owner, int64_t now_ns) {
+bool KeyLocks::waits_in_vain(const Owner& owner, MonoTime now) {
   return std::ranges::any_of(owner.keys, [&](const Claim& claim) {
     const Queue& queue = claim.key->second;
     return (claim.exclusive || queue.exclusive) && !queue.holders.empty() &&
-           queue.holders.begin()->second->stalled(now_ns);
+           queue.holders.begin()->second->stalled(now);
   });
 }
 
@@ -179,9 +179,9 @@ bool KeyLocks::is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const
   });
 }
 
-const KeyLocks::Owner* KeyLocks::pledged_by(int64_t time_ns) const {
+const KeyLocks::Owner* KeyLocks::pledged_by(MonoTime time) const {
   for (const Owner* owner : holders()) {
-    if ((owner->pledged || owner->bound) && owner->since_ns <= time_ns) return owner;
+    if ((owner->pledged || owner->bound) && owner->since <= time) return owner;
   }
   return nullptr;
 }

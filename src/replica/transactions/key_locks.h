@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "replica/transactions/steps.h"
 #include "store/key.h"
 #include "store/key_registry.h"
@@ -33,17 +34,17 @@ inline constexpr std::string_view kKeyLocked =
 class KeyLocks {
  public:
   // A command does not wait for an older lock if that would hold up other clients.
-  static constexpr int64_t kOverdueNs = 250'000'000;
+  static constexpr Duration kOverdueTime = 250ms;
   // An owner without progress for so long waits for a shard in trouble, so nobody queues behind it.
-  static constexpr int64_t kStalledNs = 1'000'000'000;
+  static constexpr Duration kStallTime = 1s;
 
   struct Owner;
-  using Rank = std::pair<int64_t, uint64_t>;  // a time, and the owner's number
+  using Rank = std::pair<MonoTime, uint64_t>;  // a time, and the owner's number
   using Line = std::map<Rank, Owner*>;
   struct Queue {
-    Line holders;            // by since_ns
+    Line holders;            // by since
     bool exclusive = false;  // of the holders, which are then one
-    Line readers, writers;   // that wait, by came_ns
+    Line readers, writers;   // that wait, by came_at
   };
   using Queues = KeyRegistry<Queue>;
   struct Claim {
@@ -55,16 +56,16 @@ class KeyLocks {
     AttemptId attempt;
     bool holds = false;  // its keys; until then it waits for them
     bool pledged = false;
-    bool bound = false;       // It is the home's own, and counts as pledged for readers (T14).
-    int64_t came_ns = 0;      // when its request came to the home
-    int64_t since_ns = 0;     // when it got its first keys
-    int64_t progress_ns = 0;  // when it pledged; before that, when its home was last heard
+    bool bound = false;         // It is the home's own, and counts as pledged for readers (T14).
+    MonoTime came_at = {};      // when its request came to the home
+    MonoTime since = {};        // when it got its first keys
+    MonoTime progress_at = {};  // when it pledged; before that, when its home was last heard
     std::vector<Claim> keys = {};
     uint64_t number = 0;     // given by enqueue()
     int64_t runs_at_ms = 0;  // the time for all its commands; 0 until the first
 
-    bool overdue(int64_t now_ns) const { return holds && now_ns - since_ns > kOverdueNs; }
-    bool stalled(int64_t now_ns) const { return holds && now_ns - progress_ns > kStalledNs; }
+    bool overdue(MonoTime now) const { return holds && now - since > kOverdueTime; }
+    bool stalled(MonoTime now) const { return holds && now - progress_at > kStallTime; }
   };
 
   explicit KeyLocks(uint64_t hash_seed) : seed_(hash_seed) {}
@@ -78,16 +79,16 @@ class KeyLocks {
   // REQUIRES: the owner has no keys.
   void enqueue(Owner& owner, std::span<const LockedKey> keys);
   // Gives the owner the keys that it waits for, if it is its turn. True: it holds them.
-  bool grant(Owner& owner, int64_t now_ns);
+  bool grant(Owner& owner, MonoTime now);
   // Gives the owner its keys without a wait, because it held them under another primary.
-  void restore(Owner& owner, int64_t now_ns);
+  void restore(Owner& owner, MonoTime now);
   // The owners whose turn may have come since the last call, oldest first.
   std::vector<AttemptId> take_candidates();
   // Gives it further keys, or none of them if one is taken or wanted. REQUIRES: owner.holds.
   bool extend(Owner& owner, std::span<const LockedKey> keys);
   void release(Owner& owner);
   // Whether one of the keys that the owner waits for is held by one that has stalled.
-  static bool waits_in_vain(const Owner& owner, int64_t now_ns);
+  static bool waits_in_vain(const Owner& owner, MonoTime now);
   static std::vector<LockedKey> keys_of(const Owner& owner);
 
   // --- for everything else ---
@@ -96,7 +97,7 @@ class KeyLocks {
   // Whether a holder of the key runs at an earlier time than this.
   bool is_held_before(DbId db, const KeyRef& key, int64_t time_ms) const;
   // The oldest owner that has pledged or is bound, of those that had their first keys by then.
-  const Owner* pledged_by(int64_t time_ns) const;
+  const Owner* pledged_by(MonoTime time) const;
   // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.
   const Owner* holder(const SlotRange& slots) const;
   // No new owner gets keys in these slots until whoever waits for them has had another look.

@@ -41,9 +41,9 @@ void Participant::start() {
     branch.vetted = is_vetted(record);
     branch.work.effects = std::move(record.effects);
     shard_.locks().enqueue(branch, record.keys);
-    shard_.locks().restore(branch, now_ns());  // T4
+    shard_.locks().restore(branch, now());  // T4
     branch.pledged = true;
-    branch.asked_ns = now_ns() - kAskNs;
+    branch.asked_at = now() - kAskInterval;
   }
 }
 
@@ -82,11 +82,11 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
     // The home's own effects need no pledge, which every checkpoint would have to hold.
     if (attempt.home == shard_.id()) branch.work.most_bytes = Shard::kMaxEntryBytes / 2;
     branch.round = step.round;
-    branch.came_ns = now_ns() - step.age_ms * kNsPerMs;
+    branch.came_at = now() - from_ms(step.age_ms);
   } else if (!branch.holds || branch.pledged || step.round != branch.round) {
     return;  // The step has come twice.
   }
-  branch.progress_ns = branch.asked_ns = branch.calls_ns = now_ns();
+  branch.progress_at = branch.asked_at = branch.called_at = now();
   branch.calls = std::move(step.calls);
   for (const ShardCall& call : branch.calls) {
     step.keys.insert(step.keys.end(), call.keys.begin(), call.keys.end());
@@ -96,7 +96,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
   }
   KeyLocks& locks = shard_.locks();
   if (is_new) locks.enqueue(branch, step.keys);
-  if (is_new ? locks.grant(branch, now_ns()) : locks.extend(branch, step.keys)) return run(branch);
+  if (is_new ? locks.grant(branch, now()) : locks.extend(branch, step.keys)) return run(branch);
   if (!step.waits) {
     for (const LockedKey& key : step.keys) {
       const KeyLocks::Owner* holder =
@@ -105,7 +105,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
     }
     return refuse(branch, Tried::kLocked);
   }
-  if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kKeyLocked);
+  if (KeyLocks::waits_in_vain(branch, now())) refuse(branch, Tried::kRefused, kKeyLocked);
 }
 
 // An earlier pledge may have been acknowledged, so a read of all keys has to see it. That wait
@@ -116,9 +116,9 @@ bool Participant::waits_for_pledges(Branch& branch) {
     return call.kind == ShardCall::kReadAll || call.kind == ShardCall::kEndTally;
   };
   if (std::ranges::none_of(branch.calls, reads_all)) return false;
-  const KeyLocks::Owner* earlier = shard_.locks().pledged_by(branch.calls_ns);
+  const KeyLocks::Owner* earlier = shard_.locks().pledged_by(branch.called_at);
   if (earlier == nullptr) return false;
-  if (earlier->stalled(now_ns())) {
+  if (earlier->stalled(now())) {
     refuse(branch, Tried::kRefused, kKeyLocked);
   } else {
     behind_pledges_.insert(branch.attempt);
@@ -210,7 +210,7 @@ void Participant::grant_soon() {
     next.insert(next.begin(), behind_pledges_.begin(), behind_pledges_.end());
     for (const AttemptId& attempt : next) {
       Branch& branch = branches_.at(attempt);
-      if (branch.holds || shard_.locks().grant(branch, now_ns())) run_after_wait(branch);
+      if (branch.holds || shard_.locks().grant(branch, now())) run_after_wait(branch);
     }
   }));
 }
@@ -249,7 +249,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step
   }
   shard_.end_own_command("pledge");
   branch.pledged = true;
-  branch.progress_ns = branch.asked_ns = now_ns();
+  branch.progress_at = branch.asked_at = now();
   branch.pledge_seq = shard_.last_seq();
   sender_.send_after(mutant(Mutant::kPledgeUncommitted) ? 0 : branch.pledge_seq, from,
                      step_of(attempt, Pledged{true}));
@@ -330,7 +330,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Decided& ste
   const bool commits = step.outcome == Decided::kCommit;
   if (const auto found = branches_.find(attempt); found != branches_.end()) {
     Branch& branch = found->second;
-    if (!branch.pledged) branch.progress_ns = now_ns();
+    if (!branch.pledged) branch.progress_at = now();
     if (step.outcome == Decided::kNotYet) return;
     if (!branch.pledged) {
       erase(branch);
@@ -344,12 +344,12 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Decided& ste
 }
 
 void Participant::tick(const Excused& excused) {
-  const int64_t now = now_ns();
+  const MonoTime now = this->now();
   for (auto next = branches_.begin(); next != branches_.end();) {
     Branch& branch = next++->second;
-    branch.heard_ns =
-        std::min(std::max(branch.heard_ns, branch.progress_ns) + excused(branch.leader), now);
-    const bool forsaken = now - branch.heard_ns > kPatienceNs;
+    branch.heard_at =
+        std::min(std::max(branch.heard_at, branch.progress_at) + excused(branch.leader), now);
+    const bool forsaken = now - branch.heard_at > kPatience;
     if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
       refuse(branch, Tried::kRefused, kShardChanges);
     } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {
@@ -363,8 +363,8 @@ void Participant::tick(const Excused& excused) {
           "other shards may have carried out their part",
           {{"transaction", branch.attempt.text()}, {"shard", uint64_t{shard_.id()}}});
       end_pledge(branch, false);
-    } else if (now - branch.asked_ns >= kAskNs) {
-      branch.asked_ns = now;
+    } else if (now - branch.asked_at >= kAskInterval) {
+      branch.asked_at = now;
       const bool busy = !branch.holds || branch.pledge_seq > shard_.commit_seq() ||
                         branch.preparation != nullptr || behind_pledges_.contains(branch.attempt);
       sender_.links().send(0, step_of(branch.attempt, Ask{busy}));

@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "replica/consensus/published.h"
 #include "replica/shard.h"
@@ -105,22 +106,22 @@ class Participant {
   bool settle(const AttemptId& attempt);
 
  private:
-  static constexpr int64_t kAskNs = 100'000'000;
-  static constexpr int64_t kPatienceNs = 5'000'000'000;  // of a branch that has pledged nothing
+  static constexpr Duration kAskInterval = 100ms;
+  static constexpr Duration kPatience = 5s;  // of a branch that has pledged nothing
 
   struct Branch : KeyLocks::Owner {
     Serial serial;
     NodeId leader = 0;                               // of the attempt
     uint32_t round = 0;                              // that comes next
     std::vector<ShardCall> calls;                    // of this round
-    int64_t calls_ns = 0;                            // when they came
+    MonoTime called_at = {};                         // when they came
     std::unique_ptr<BranchPreparation> preparation;  // of those; null if they have lacked nothing
     BranchWork work;
     Seq pledge_seq = 0;
     uint64_t index_hold = 0;  // see Reads::hold_index(), while it is bound
-    int64_t asked_ns = 0;
-    int64_t heard_ns = 0;  // when its home was last heard, plus the silence that is excused
-    bool vetted = true;    // false: an older program pledged it, possibly with refused effects
+    MonoTime asked_at = {};
+    MonoTime heard_at = {};  // when its home was last heard, plus the silence that is excused
+    bool vetted = true;      // false: an older program pledged it, possibly with refused effects
   };
 
   void take(NodeId from, const AttemptId& attempt, Try& step);
@@ -141,7 +142,7 @@ class Participant {
   ShardStep step_of(const AttemptId& attempt, ShardStep::Body body) const {
     return {attempt, shard_.id(), std::move(body)};
   }
-  int64_t now_ns() const { return reactor_.clock().mono_ns(); }
+  MonoTime now() const { return reactor_.clock().mono(); }
 
   Reactor& reactor_;
   Shard& shard_;

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "base/clock.h"
 #include "replica/shard.h"
 #include "replica/transactions/steps.h"
 
@@ -23,7 +24,7 @@ struct ClusterLinks {
 };
 
 // For how many nanoseconds since the last tick a node's silence has meant nothing.
-using Excused = std::function<int64_t(NodeId)>;
+using Excused = std::function<Duration(NodeId)>;
 
 class StepSender {
  public:

@@ -13,7 +13,7 @@ Greeter::Greeter(Reactor& reactor, std::unique_ptr<Conn> conn, Handshake handsha
       address_(conn_->peer()),
       on_end_(std::move(on_end)) {
   conn_->set_handler(this);
-  timer_ = reactor_.run_after(timeout_ms, [this] {
+  timer_ = reactor_.run_after(from_ms(timeout_ms), [this] {
     timer_ = 0;
     const auto self = shared_from_this();
     end(connected_ ? "no handshake in time" : "no connection in time");

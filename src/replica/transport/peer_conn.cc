@@ -21,7 +21,7 @@ PeerConn::PeerConn(Reactor& reactor, std::unique_ptr<Conn> conn, const LinkSessi
       encoder_(session),
       decoder_(session) {
   HF_ASSERT(options_.silence_ms >= 2 * options_.ping_ms);
-  last_tick_ns_ = heard_ns_ = moved_ns_ = now_ns();
+  last_tick_at_ = heard_at_ = moved_at_ = now();
   conn_->set_handler(this);
   conn_->limit_unsent(kUnsentBytes);
 }
@@ -58,26 +58,26 @@ void PeerConn::lost(const std::string& why) {
 // --- time ---
 
 void PeerConn::arm_tick() {
-  tick_timer_ = reactor_.run_after(options_.ping_ms, [this] { tick(); });
+  tick_timer_ = reactor_.run_after(from_ms(options_.ping_ms), [this] { tick(); });
 }
 
 void PeerConn::tick() {
   const auto self = shared_from_this();
-  const int64_t now = now_ns();
-  const int64_t late_ns = now - std::exchange(last_tick_ns_, now) - options_.ping_ms * kNsPerMs;
-  if (late_ns > options_.ping_ms * kNsPerMs) heard_ns_ = moved_ns_ = now;
-  if (writing_.empty()) moved_ns_ = now;
-  const int64_t limit_ns = options_.silence_ms * kNsPerMs;
-  if (now - heard_ns_ > limit_ns) return lost("silent");
-  if (now - moved_ns_ > limit_ns) return lost("does not read");
+  const MonoTime now = this->now();
+  const Duration late = now - std::exchange(last_tick_at_, now) - from_ms(options_.ping_ms);
+  if (late > from_ms(options_.ping_ms)) heard_at_ = moved_at_ = now;
+  if (writing_.empty()) moved_at_ = now;
+  const Duration limit = from_ms(options_.silence_ms);
+  if (now - heard_at_ > limit) return lost("silent");
+  if (now - moved_at_ > limit) return lost("does not read");
   arm_tick();
-  if (ping_sent_ns_ == 0) ping_due_ = true;
+  if (ping_sent_at_ == MonoTime()) ping_due_ = true;
   pump();
 }
 
 void PeerConn::take_pong(uint64_t token) {
-  if (token != ping_ || ping_sent_ns_ == 0) return;
-  stats_.last_rtt_us = std::max<int64_t>(1, (now_ns() - std::exchange(ping_sent_ns_, 0)) / 1000);
+  if (token != ping_ || ping_sent_at_ == MonoTime()) return;
+  stats_.last_rtt_us = std::max<int64_t>(1, (now() - std::exchange(ping_sent_at_, {})) / 1us);
   stats_.rtt_us = stats_.rtt_us == 0 ? stats_.last_rtt_us
                                      : stats_.rtt_us + (stats_.last_rtt_us - stats_.rtt_us) / 8;
   owner_.on_pong();
@@ -109,16 +109,16 @@ void PeerConn::take(std::string_view bytes) {
     switch (got) {
       case Decoder::Got::kMore:
         if (counted == before) return;
-        heard_ns_ = now_ns();
+        heard_at_ = now();
         if (is_within_copy()) note_delay();
         return;
       case Decoder::Got::kMessage:
         ++stats_.messages_in;
         if (std::holds_alternative<Busy>(decoder_.message().body)) {
-          moved_ns_ = now_ns();  // it takes nothing meanwhile
+          moved_at_ = now();  // it takes nothing meanwhile
           note_delay();
         } else if (!is_within_copy()) {
-          delayed_until_ns_ = 0;  // Whoever sends other messages has ended its long task.
+          delayed_until_ = {};  // Whoever sends other messages has ended its long task.
         }
         owner_.on_message(std::move(decoder_.message()));
         break;
@@ -141,10 +141,10 @@ bool PeerConn::is_within_copy() const {
 
 bool PeerConn::is_delayed() const {
   const bool sends_step = bulk_sent_ > 0 && bulk_.front().type == FrameType::kTransactionStep;
-  return sends_step || reactor_.clock().mono_ns() < delayed_until_ns_;
+  return sends_step || reactor_.clock().mono() < delayed_until_;
 }
 
-void PeerConn::note_delay() { delayed_until_ns_ = now_ns() + options_.silence_ms * kNsPerMs; }
+void PeerConn::note_delay() { delayed_until_ = now() + from_ms(options_.silence_ms); }
 
 // --- writing ---
 
@@ -192,7 +192,7 @@ bool PeerConn::frame_next() {
     writing_.push_back(encoder_.ping(FrameType::kPong, *std::exchange(pong_due_, std::nullopt)));
   } else if (ping_due_) {
     ping_due_ = false;
-    ping_sent_ns_ = now_ns();
+    ping_sent_at_ = now();
     writing_.push_back(encoder_.ping(FrameType::kPing, ++ping_));
   } else if (!urgent_.empty()) {
     size_t sent = 0;
@@ -250,7 +250,7 @@ void PeerConn::note_written(size_t bytes) {
   HF_ASSERT(bytes <= writing_bytes_);
   stats_.bytes_out += bytes;
   writing_bytes_ -= bytes;
-  moved_ns_ = now_ns();
+  moved_at_ = now();
   written_ += bytes;
   while (!writing_.empty() && written_ >= writing_.front().size()) {
     written_ -= writing_.front().size();
@@ -266,7 +266,7 @@ void PeerConn::pump() {
     writing_bytes_ += busy_rest_.size();
     writing_.push_back({std::exchange(busy_rest_, {})});
   }
-  if (writing_.empty()) moved_ns_ = now_ns();
+  if (writing_.empty()) moved_at_ = now();
   size_t moved = 0;
   do {
     refill();

@@ -100,9 +100,7 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   const LinkSession& session() const { return session_; }
   const Address& remote() const { return conn_->peer(); }
   // Of the pings alone, one comes in this time.
-  bool hears() const {
-    return reactor_.clock().mono_ns() - heard_ns_ < 2 * options_.ping_ms * kNsPerMs;
-  }
+  bool hears() const { return reactor_.clock().mono() - heard_at_ < 2 * from_ms(options_.ping_ms); }
   // The other side is at a long task, a large part of a copy is arriving from it, or a large step
   // of a transaction is on its way. Meanwhile it means nothing that other bulk does not arrive.
   bool is_delayed() const;
@@ -141,7 +139,7 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   bool write_some(size_t* moved);
   void note_written(size_t bytes);
   void pump();
-  int64_t now_ns() { return reactor_.clock().mono_ns(); }
+  MonoTime now() { return reactor_.clock().mono(); }
 
   Reactor& reactor_;
   std::unique_ptr<Conn> conn_;  // null: closed
@@ -168,13 +166,13 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   size_t busy_written_ = 0;  // what say_busy() has written of writing_, behind written_
   std::string busy_rest_;    // what say_busy() could not write yet
 
-  int64_t last_tick_ns_ = 0;
-  int64_t heard_ns_ = 0;  // the last whole frame
-  int64_t moved_ns_ = 0;  // the last byte written, or the time when there was nothing to write
-  int64_t delayed_until_ns_ = 0;
-  uint64_t ping_ = 0;         // the last one's token
-  bool ping_due_ = false;     // to be framed
-  int64_t ping_sent_ns_ = 0;  // 0: no pong is expected
+  MonoTime last_tick_at_;
+  MonoTime heard_at_;  // the last whole frame
+  MonoTime moved_at_;  // the last byte written, or the time when there was nothing to write
+  MonoTime delayed_until_;
+  uint64_t ping_ = 0;      // the last one's token
+  bool ping_due_ = false;  // to be framed
+  MonoTime ping_sent_at_;  // 0: no pong is expected
   std::optional<uint64_t> pong_due_;
 };
 

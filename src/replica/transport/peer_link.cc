@@ -11,7 +11,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kSpareRetryMs = 10'000;
+constexpr Duration kSpareRetryTime = 10s;
 constexpr int64_t kSpareLookMs = 100;
 
 }  // namespace
@@ -93,8 +93,8 @@ void PeerLink::retry(const std::string& why, bool refused) {
   was_tried_ = true;
   const bool expected = !refused && context_.hooks.is_spare(wanted_.node);
   // Nodes that start together do not begin to listen at the same moment.
-  constexpr int64_t kStartNs = 5 * kNsPerSecond;
-  const bool early = !refused && context_.reactor.clock().mono_ns() - made_ns_ < kStartNs;
+  constexpr Duration kStartTime = 5s;
+  const bool early = !refused && context_.reactor.clock().mono() - made_at_ < kStartTime;
   if (!expected && !early && why != std::exchange(places_[at_].failure, why)) {
     log_warning(refused ? "peer refused" : "peer not reached",
                 {{"node", wanted_.node}, {"address", address().to_string()}, {"why", why}});
@@ -110,18 +110,18 @@ void PeerLink::retry(const std::string& why, bool refused) {
   const bool seldom = expected && retry_ms_ == most && is_host_name(address().host);
   retry_ms_ = std::min(2 * retry_ms_, most);
   connect_after(half + jitter,
-                seldom ? context_.reactor.clock().mono_ns() + kSpareRetryMs * kNsPerMs : 0);
+                seldom ? context_.reactor.clock().mono() + kSpareRetryTime : MonoTime());
 }
 
-// A spare is not dialled before `spare_due_ns`. Meanwhile the timer looks whether it has joined
+// A spare is not dialled before `spare_due`. Meanwhile the timer looks whether it has joined
 // through another member, because it may then soon be needed for a majority.
-void PeerLink::connect_after(int64_t delay_ms, int64_t spare_due_ns) {
+void PeerLink::connect_after(int64_t delay_ms, MonoTime spare_due) {
   context_.reactor.cancel(retry_timer_);
-  retry_timer_ = context_.reactor.run_after(delay_ms, [this, spare_due_ns] {
+  retry_timer_ = context_.reactor.run_after(from_ms(delay_ms), [this, spare_due] {
     retry_timer_ = 0;
-    const bool early = context_.reactor.clock().mono_ns() < spare_due_ns;
+    const bool early = context_.reactor.clock().mono() < spare_due;
     if (!early || !context_.hooks.is_spare(wanted_.node)) return connect();
-    connect_after(kSpareLookMs, spare_due_ns);
+    connect_after(kSpareLookMs, spare_due);
   });
 }
 
@@ -161,13 +161,13 @@ bool PeerLink::meets_stranger(Identity identity) {
   if (!are_strangers(identity, context_.identity.cluster_identity)) return false;
   refused_as_stranger_ = true;
   stranger_ = identity;
-  stranger_ns_ = context_.reactor.clock().mono_ns();
+  stranger_at_ = context_.reactor.clock().mono();
   return true;
 }
 
 Identity PeerLink::stranger() const {
-  const int64_t lately_ns = 3 * context_.options.max_retry_ms * kNsPerMs;
-  return !conn_ && context_.reactor.clock().mono_ns() - stranger_ns_ < lately_ns ? stranger_ : 0;
+  const Duration lately = 3 * from_ms(context_.options.max_retry_ms);
+  return !conn_ && context_.reactor.clock().mono() - stranger_at_ < lately ? stranger_ : 0;
 }
 
 void PeerLink::own_store_changed() {

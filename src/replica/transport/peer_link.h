@@ -52,10 +52,10 @@ struct PeerContext {
   std::function<Handshake::Nonce()> nonce;
   PeerConnShared conns;
   std::optional<StoreIs> store = {};  // for peers that have one too
-  std::pair<NodeId, int64_t> older =
-      {};  // the last node that was refused for its release, and when
+  // The last node that was refused for its release, and when.
+  std::pair<NodeId, MonoTime> older = {};
 
-  void met_older(NodeId node) { older = {node, reactor.clock().mono_ns()}; }
+  void met_older(NodeId node) { older = {node, reactor.clock().mono()}; }
 };
 
 // Which of two nodes opens the connection between them. Both must mean the same.
@@ -147,7 +147,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   void connect();
   void greeted(Greeter& greeter);
   void retry(const std::string& why, bool refused);
-  void connect_after(int64_t delay_ms, int64_t spare_due_ns);
+  void connect_after(int64_t delay_ms, MonoTime spare_due);
   void drop_conn(const std::string& why);
   bool meets_stranger(Identity identity);
   bool is_unfinished(const StoreIs& store) const;
@@ -164,13 +164,13 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool was_tried_ = false;
   bool store_told_ = false, store_heard_ = false;  // over this connection
   Identity cluster_identity_ = 0, stranger_ = 0;
-  int64_t stranger_ns_ = 0;  // when it was last met
+  MonoTime stranger_at_;  // when it was last met
   StoreIs store_;
   std::shared_ptr<Greeter> greeter_;
   std::shared_ptr<PeerConn> conn_;
   TimerId retry_timer_ = 0;
   int64_t retry_ms_;
-  const int64_t made_ns_ = context_.reactor.clock().mono_ns();
+  const MonoTime made_at_ = context_.reactor.clock().mono();
   PeerStats stats_;
 };
 

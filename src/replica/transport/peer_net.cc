@@ -103,9 +103,9 @@ std::vector<NodeId> PeerNet::nodes() const {
 }
 
 std::vector<Problem> PeerNet::problems() const {
-  const auto [node, met_ns] = context_.older;
-  const int64_t lately_ns = 3 * context_.options.max_retry_ms * kNsPerMs;
-  if (node == 0 || context_.reactor.clock().mono_ns() - met_ns >= lately_ns) return {};
+  const auto [node, met_at] = context_.older;
+  const Duration lately = 3 * from_ms(context_.options.max_retry_ms);
+  if (node == 0 || context_.reactor.clock().mono() - met_at >= lately) return {};
   return {{"older-release", "node " + std::to_string(node) + " is refused: " +
                                 std::string(refusal_text(Refusal::kOlderRelease))}};
 }
@@ -162,7 +162,7 @@ void PeerNet::say_refused(const Greeter& greeter) {
     context_.met_older(peer.node);
   }
   const std::string what = greeter.address().host + ' ' + std::to_string(peer.node) + greeter.why();
-  if (!refusals_.may_say(what, context_.reactor.clock().mono_ns())) return;
+  if (!refusals_.may_say(what, context_.reactor.clock().mono())) return;
   log_warning("incoming peer refused", {{"node", peer.node},
                                         {"store", peer.store},
                                         {"address", greeter.address().to_string()},

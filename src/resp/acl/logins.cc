@@ -17,7 +17,7 @@ void Logins::end(const ClientConn& client) {
   auto open = open_.extract(client.id());
   if (open.empty() || !is_old(open.mapped())) return;
   Ended last{std::move(open.mapped()), client.conn().peer(), client.settings.name,
-             clients_.clock().mono_ns()};
+             clients_.clock().mono()};
   std::erase_if(ended_, [&last](const Ended& each) {
     return each.peer.host == last.peer.host && each.name == last.name && each.login == last.login;
   });
@@ -59,7 +59,7 @@ std::string Logins::report(std::string_view user) const {
   for (const Ended& each : ended_) {
     if (each.login.user != user || !is_old(each.login)) continue;
     if (is_revoked(shared_, user, each.login.hash)) continue;
-    text += fmt::format("closed {} {} {}\n", (clients_.clock().mono_ns() - each.at_ns) / kNsPerMs,
+    text += fmt::format("closed {} {} {}\n", (clients_.clock().mono() - each.at) / 1ms,
                         each.peer.to_string(), each.name);
   }
   return text;

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "resp/acl/acl.h"
 #include "resp/client_conn.h"
 #include "resp/clients.h"
@@ -49,7 +50,7 @@ class Logins {
     Login login;
     Address peer;
     std::string name;
-    int64_t at_ns = 0;
+    MonoTime at = {};
   };
 
   bool is_old(const Login& login) const;

@@ -13,14 +13,14 @@ RespConn::RespConn(std::unique_ptr<Conn> conn, Clock& clock, std::function<void(
     : conn_(std::move(conn)),
       clock_(clock),
       on_input_(std::move(on_input)),
-      active_ns_(clock.mono_ns()) {
+      active_at_(clock.mono()) {
   conn_->set_handler(this);
 }
 
 void RespConn::send(std::string commands) {
   HF_ASSERT(sent_all());
   output_ = std::move(commands);
-  active_ns_ = clock_.mono_ns();
+  active_at_ = clock_.mono();
   on_writable();
 }
 
@@ -30,7 +30,7 @@ void RespConn::on_writable() {
   const bool open = !closed_ && write_rest(*conn_, output_, &sent_);
   if (sent_ > before) {
     connected_ = true;
-    active_ns_ = clock_.mono_ns();
+    active_at_ = clock_.mono();
   }
   if (sent_ == output_.size()) {
     std::string().swap(output_);  // A large value must not stay in memory.
@@ -49,7 +49,7 @@ void RespConn::on_readable() {
     closed_ = got.kind == IoResult::kClosed || (!on_input_ && input_.size() > kMaxInputBytes);
     if (closed_) break;
     input_.append(bytes, got.bytes);
-    active_ns_ = clock_.mono_ns();
+    active_at_ = clock_.mono();
   }
   if (closed_) conn_->want_read(false);
   if (const auto tell = on_input_) tell();  // The copy outlives this object.

@@ -42,8 +42,8 @@ class RespConn final : private ConnHandler {
   bool connected() const { return connected_; }  // It has sent something.
   bool closed() const { return closed_; }        // No more input will come.
   bool peer_closed() const { return conn_->peer_closed(); }
-  // When something was last sent or received, by Clock::mono_ns().
-  int64_t active_ns() const { return active_ns_; }
+  // When something was last sent or received, by Clock::mono().
+  MonoTime active_at() const { return active_at_; }
 
  private:
   void on_readable() override;
@@ -55,7 +55,7 @@ class RespConn final : private ConnHandler {
   std::string output_, input_;
   size_t sent_ = 0, taken_ = 0;  // of these
   bool connected_ = false, closed_ = false;
-  int64_t active_ns_;
+  MonoTime active_at_;
 };
 
 // A server, and as whom to log in there.

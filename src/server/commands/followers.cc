@@ -142,7 +142,7 @@ void replconf_of_follower(CommandContext& c) {
     const bool syncs = c.argc() > 4 && c.is(3, "FACK");
     if (syncs && parse_number(c.args[4], &synced) != std::errc()) synced = 0;
     if (session_of(c).follower != nullptr && parse_number(c.args[2], &offset) == std::errc()) {
-      session_of(c).follower->confirmed(offset, synced, c.server.clock().mono_ns());
+      session_of(c).follower->confirmed(offset, synced, c.server.clock().mono());
     }
     return;
   }

@@ -210,7 +210,7 @@ void stats(CommandContext& c) {
     c.reply.array(running->context.argc());
     for (const std::string_view arg : running->context.args) c.reply.bulk(arg);
     c.reply.bulk("duration_ms");
-    c.reply.integer((c.server.clock().mono_ns() - running->start_ns) / 1'000'000);
+    c.reply.integer((c.server.clock().mono() - running->start_time) / 1ms);
   } else {
     c.reply.null();
   }

@@ -177,9 +177,9 @@ void latency_histogram_command(Call& c) {
   const CommandTable& commands = c.client.clients().commands();
   std::vector<const Command*> shown;
   const auto add = [&](const Command& command) {
-    if (stats.of(command).latency_ns != nullptr) shown.push_back(&command);
+    if (stats.of(command).latency != nullptr) shown.push_back(&command);
     for (const auto& sub : command.subcommands) {
-      if (stats.of(*sub).latency_ns != nullptr) shown.push_back(sub.get());
+      if (stats.of(*sub).latency != nullptr) shown.push_back(sub.get());
     }
   };
   if (c.argc() == 2) {
@@ -190,7 +190,7 @@ void latency_histogram_command(Call& c) {
   }
   c.reply.map(shown.size());
   for (const Command* command : shown) {
-    reply_histogram(c, *command, *stats.of(*command).latency_ns);
+    reply_histogram(c, *command, *stats.of(*command).latency);
   }
 }
 

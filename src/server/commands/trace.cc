@@ -16,46 +16,46 @@ namespace {
 
 struct Step {
   std::string name;
-  int64_t at_ns;
+  MonoTime at;
 };
 
-std::vector<Step> steps_of(const WriteTrace* write, const GroupTrace* group, int64_t answered_ns) {
+std::vector<Step> steps_of(const WriteTrace* write, const GroupTrace* group, MonoTime answered_at) {
   std::vector<Step> steps;
-  const auto add = [&steps](std::string name, int64_t at_ns) {
-    if (at_ns != 0) steps.push_back({std::move(name), at_ns});
+  const auto add = [&steps](std::string name, MonoTime at) {
+    if (at != MonoTime()) steps.push_back({std::move(name), at});
   };
   if (write != nullptr) {
-    add("received", write->received_ns);
-    add("started", write->started_ns);
-    add(write->seq != 0 ? "applied" : "read", write->applied_ns);
+    add("received", write->received_at);
+    add("started", write->started_at);
+    add(write->seq != 0 ? "applied" : "read", write->applied_at);
   }
   if (group != nullptr) {
-    add("logged", group->logged_ns);
-    add("flushed", group->flushed_ns);
+    add("logged", group->logged_at);
+    add("flushed", group->flushed_at);
     for (const GroupTrace::Copy& copy : group->copies) {
-      add("prepared_by_" + std::to_string(copy.node), copy.at_ns);
+      add("prepared_by_" + std::to_string(copy.node), copy.at);
     }
-    add("committed", group->committed_ns);
+    add("committed", group->committed_at);
   }
-  add("answered", answered_ns);
-  std::ranges::stable_sort(steps, {}, &Step::at_ns);
+  add("answered", answered_at);
+  std::ranges::stable_sort(steps, {}, &Step::at);
   return steps;
 }
 
 }  // namespace
 
 void trace_facts(ReplyWriter& reply, CountedFacts& facts, const WriteTrace* write,
-                 const GroupTrace* group, int64_t answered_ns) {
+                 const GroupTrace* group, MonoTime answered_at) {
   if (group != nullptr) {
     facts.number("group_entries", group->last - group->first + 1);
     facts.number("group_bytes", group->bytes);
   }
-  const std::vector<Step> steps = steps_of(write, group, answered_ns);
+  const std::vector<Step> steps = steps_of(write, group, answered_at);
   facts.name("steps_usec");
   reply.map(steps.size());
   const Facts each{reply};
   for (const Step& step : steps) {
-    each.number(step.name, static_cast<uint64_t>(step.at_ns - steps[0].at_ns) / 1000);
+    each.number(step.name, static_cast<uint64_t>((step.at - steps[0].at) / 1us));
   }
 }
 
@@ -68,7 +68,7 @@ void origin_facts(const Server& server, CountedFacts& facts, const WriteTrace& w
   facts.text("client_name", client.name);
 }
 
-void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns) {
+void reply_trace(ReplyWriter& reply, const TracedCall& call, MonoTime answered_at) {
   CountedFacts facts(reply);
   facts.name("reply");
   reply.output().append(call.reply);
@@ -81,11 +81,11 @@ void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns
   if (call.wrote == 0 && call.waited) facts.number("waited_for", call.saw);
   if (call.transaction != AttemptId()) facts.text("transaction", call.transaction.text());
   if (call.awaited != AttemptId()) facts.text("locked_by", call.awaited.text());
-  const WriteTrace times{call.wrote,           0, {}, call.times.received_ns, call.times.started_ns,
-                         call.times.applied_ns};
+  const WriteTrace times{call.wrote,           0, {}, call.times.received_at, call.times.started_at,
+                         call.times.applied_at};
   facts.number("epoch", call.shard->epoch());
   const GroupTrace* group = call.waited ? call.shard->traces().group_of(call.saw) : nullptr;
-  trace_facts(reply, facts, &times, group, answered_ns);
+  trace_facts(reply, facts, &times, group, answered_at);
   facts.end();
 }
 
@@ -109,12 +109,12 @@ void slowlog_traces_command(CommandContext& c) {
   for (const auto& [slow, shard] : rows) {
     CountedFacts facts(c.reply);
     facts.number("time_ms", static_cast<uint64_t>(slow->wall_ms));
-    facts.number("took_usec", static_cast<uint64_t>(slow->took_ns()) / 1000);
+    facts.number("took_usec", static_cast<uint64_t>(slow->took() / 1us));
     origin_facts(c.server, facts, slow->write);
     facts.number("shard", shard->id());
     facts.number("seq", slow->write.seq);
     facts.number("epoch", slow->group.epoch);
-    trace_facts(c.reply, facts, &slow->write, &slow->group, 0);
+    trace_facts(c.reply, facts, &slow->write, &slow->group, {});
     facts.end();
   }
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "resp/command.h"
 #include "resp/facts.h"
 #include "server/server.h"
@@ -26,13 +27,13 @@ struct TracedCall {
   AttemptId transaction = {};  // over several shards, that it ran as
   AttemptId awaited = {};      // whose lock it waited for
 };
-// `answered_ns`: now.
-void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns);
+// `answered_at`: now.
+void reply_trace(ReplyWriter& reply, const TracedCall& call, MonoTime answered_at);
 
 // How a write went and when: its group and steps, as far as they are known. `write` and
-// `group` may be null. `answered_ns`: 0 if that is not known.
+// `group` may be null. `answered_at`: 0 if that is not known.
 void trace_facts(ReplyWriter& reply, CountedFacts& facts, const WriteTrace* write,
-                 const GroupTrace* group, int64_t answered_ns);
+                 const GroupTrace* group, MonoTime answered_at);
 // "client", "client_name", "command" of who wrote.
 void origin_facts(const Server& server, CountedFacts& facts, const WriteTrace& write);
 

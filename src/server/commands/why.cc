@@ -125,7 +125,7 @@ void reply_change(CommandContext& c, const WhyChange& change) {
   facts.number("time_ms", static_cast<uint64_t>(change.header.log_clock_ms));
   if (write != nullptr) {
     origin_facts(c.server, facts, *write);
-    trace_facts(c.reply, facts, write, group, 0);
+    trace_facts(c.reply, facts, write, group, {});
   }
   facts.name("effects");
   c.reply.bulks(change.effects);

@@ -13,7 +13,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLongWaitNs = kNsPerSecond, kLongRunNs = 5 * kNsPerSecond;
+constexpr Duration kLongWait = 1s, kLongRun = 5s;
 
 std::string lock_problem(const KeyLocks::Owner& owner) {
   constexpr size_t kShownKeys = 3, kShownBytes = 64;
@@ -49,7 +49,7 @@ CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
                },
            .found_locked =
                [&all](const LockedKey& key) {
-                 all.queued_keys_.count(key.name, all.reactor_.clock().mono_ns());
+                 all.queued_keys_.count(key.name, all.reactor_.clock().mono());
                }}),
       home(all.reactor_.clock(), shard, sender, participant) {}
 
@@ -162,16 +162,16 @@ void CrossShard::after_steps(const Shard& shard) {
 
 // The timer runs only while there is something to look after.
 void CrossShard::tick_later() {
-  constexpr int64_t kTickMs = 20, kLateNs = 100 * kNsPerMs;
+  static constexpr Duration kTick = 20ms, kLateTime = 100ms;
   if (std::exchange(ticks_, true)) return;
-  reactor_.run_after(kTickMs, lifetime_.guard([this, since_ns = reactor_.clock().mono_ns()] {
+  reactor_.run_after(kTick, lifetime_.guard([this, since = reactor_.clock().mono()] {
     ticks_ = false;
-    std::erase_if(probes_, [now_ns = reactor_.clock().mono_ns()](const auto& each) {
-      return each.second.until_ns < now_ns;
+    std::erase_if(probes_, [now = reactor_.clock().mono()](const auto& each) {
+      return each.second.until < now;
     });
     // If the tick is late, this node was busy itself, and could neither ask nor listen.
-    const Excused excused = [this, passed_ns = reactor_.clock().mono_ns() - since_ns](NodeId node) {
-      return node_.is_delayed(node) ? passed_ns : std::max<int64_t>(passed_ns - kLateNs, 0);
+    const Excused excused = [this, passed = reactor_.clock().mono() - since](NodeId node) {
+      return node_.is_delayed(node) ? passed : std::max(passed - kLateTime, Duration());
     };
     for (Shard* shard : shards_.all()) {
       if (!shard->serves() || shard->failed()) continue;
@@ -201,7 +201,7 @@ void CrossShard::count_settlement(Shard& shard, const BranchWork& work) {
 // Only the stamps make a read true (T15). Holding back just lets it succeed, so a probe may lapse.
 CheckOutcome CrossShard::check_read(const ReadCheck& check, std::span<Shard* const> shards,
                                     bool of_indexes) {
-  constexpr int64_t kProbeNs = kNsPerSecond;
+  constexpr Duration kProbeTime = 1s;
   StampsAnswer answer;
   bool has_changed = false;
   for (Shard* shard : shards) {
@@ -221,7 +221,7 @@ CheckOutcome CrossShard::check_read(const ReadCheck& check, std::span<Shard* con
     answer.is_busy = answer.is_busy || !shard->locks().holders().empty();
   }
   if (check.probes) {
-    probes_[check.reader] = {hold_back(), reactor_.clock().mono_ns() + kProbeNs};
+    probes_[check.reader] = {hold_back(), reactor_.clock().mono() + kProbeTime};
     return {answer.reply(), nullptr};
   }
   auto probe = probes_.extract(check.reader);
@@ -252,14 +252,14 @@ void CrossShard::let_go() {
 
 CrossShard::Figures CrossShard::figures() const {
   Figures all;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   for (const auto& [shard, sides] : sides_) {
     all.conflicts += sides->home.conflicts();
     all.decisions += sides->home.decisions();
     all.locked_keys += shard->locks().size();
     for (const KeyLocks::Owner* owner : shard->locks().holders()) {
       all.pledges += owner->pledged ? 1 : 0;
-      all.oldest_lock_ms = std::max(all.oldest_lock_ms, (now_ns - owner->since_ns) / kNsPerMs);
+      all.oldest_lock_ms = std::max(all.oldest_lock_ms, (now - owner->since) / 1ms);
     }
   }
   return all;
@@ -268,12 +268,12 @@ CrossShard::Figures CrossShard::figures() const {
 std::vector<Problem> CrossShard::problems() const {
   constexpr size_t kMostOfShard = 5;
   std::vector<Problem> found;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   for (const Shard* shard : shards_.all()) {
     const std::string of = "shard " + std::to_string(shard->id()) + ": ";
     size_t count = 0;
     for (const KeyLocks::Owner* owner : shard->locks().holders()) {
-      if (now_ns - owner->since_ns < (owner->pledged ? kLongWaitNs : kLongRunNs)) continue;
+      if (now - owner->since < (owner->pledged ? kLongWait : kLongRun)) continue;
       if (++count > kMostOfShard) continue;
       found.push_back({of + "transaction " + owner->attempt.text(), of + lock_problem(*owner)});
     }

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "base/problem.h"
 #include "replica/transactions/home.h"
@@ -54,7 +55,7 @@ class CrossShard {
   Figures figures() const;
   // The transactions that have been waiting for long.
   std::vector<Problem> problems() const;
-  std::string note() const { return queued_keys_.note(reactor_.clock().mono_ns()); }
+  std::string note() const { return queued_keys_.note(reactor_.clock().mono()); }
 
  private:
   struct Sides {
@@ -67,7 +68,7 @@ class CrossShard {
   };
   struct Probe {
     HoldBack hold;
-    int64_t until_ns = 0;
+    MonoTime until = {};
   };
 
   ShardId owner(SlotId slot) const;

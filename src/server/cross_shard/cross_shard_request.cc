@@ -101,9 +101,9 @@ CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
   RequestGroup::Line* const line = watches || rolls_back || is_joint ? nullptr : host.line;
   group_ = std::make_shared<RequestGroup>(host.home, line, *this, declared_keys(c, queue));
   if (is_joint) {  // The reads of different clients must not wait for each other's keys or shards.
-    constexpr int64_t kPatienceMs = 50;
+    constexpr Duration kPatience = 50ms;
     attempt().never_wait();
-    patience_ = host.reactor.run_after(kPatienceMs, [this] { attempt().fail(kWouldWait); });
+    patience_ = host.reactor.run_after(kPatience, [this] { attempt().fail(kWouldWait); });
   }
   group_->go_on();
 }

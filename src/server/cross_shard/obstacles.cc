@@ -24,10 +24,10 @@ const KeyLocks::Owner* holder_in_the_way(Shard& shard, DbId db, const KeyRef& ke
 
 }  // namespace
 
-Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns) {
+Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, MonoTime came_at) {
   for (Shard* shard : shards.all()) {
     if (const Obstacle any = writes ? find_obstacle(*shard, kAllSlots) : Obstacle()) return any;
-    if (const auto* owner = shard->locks().pledged_by(came_ns)) return {owner, shard};
+    if (const auto* owner = shard->locks().pledged_by(came_at)) return {owner, shard};
   }
   return {};
 }
@@ -53,7 +53,7 @@ Obstacle find_obstacle(const Shards& shards, const WatchList& watches, int64_t n
 }
 
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
-                       std::span<const std::string_view> args, int64_t now_ms, int64_t came_ns) {
+                       std::span<const std::string_view> args, int64_t now_ms, MonoTime came_at) {
   std::vector<FoundKey> keys;
   if (!command.arity_ok(args.size()) || !find_keys(command.spec, args, &keys)) return {};
   if (command.full_name == "why") return {};  // It tells of the lock.
@@ -77,7 +77,7 @@ Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
   const bool debugs = command.full_name.starts_with("debug");
   const bool searches = (command.spec.categories & kCatSearch) != 0;
   if (!command.on_all_keys() && !searches && !debugs && !counts_keys(command)) return {};
-  return obstacle_to_all_keys(shards, command.has(kWrite) || debugs, came_ns);
+  return obstacle_to_all_keys(shards, command.has(kWrite) || debugs, came_at);
 }
 
 }  // namespace holdfast

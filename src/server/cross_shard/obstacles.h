@@ -16,6 +16,7 @@
 #include <span>
 #include <string_view>
 
+#include "base/clock.h"
 #include "replica/shards.h"
 #include "resp/command.h"
 #include "server/route.h"
@@ -47,14 +48,14 @@ inline bool counts_keys(const Command& command) {
 }
 
 // For a command other than a script. `now_ms`: no earlier than the time at which it is to run.
-// `came_ns`: when it came, by Clock::mono_ns().
+// `came_at`: when it came, by Clock::mono().
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                        std::span<const std::string_view> args, int64_t now_ms,
-                       int64_t came_ns = INT64_MAX);
+                       MonoTime came_at = MonoTime::max());
 // For the check that EXEC makes of the keys that it watches.
 Obstacle find_obstacle(const Shards& shards, const WatchList& watches, int64_t now_ms);
 // For work that reads, or `writes`, all keys of this node.
-Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns);
+Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, MonoTime came_at);
 // For work that may use any key in these slots of the shard.
 Obstacle find_obstacle(Shard& shard, const SlotRange& slots);
 

@@ -10,9 +10,9 @@
 namespace holdfast {
 
 // When the table is full, all counts go down by one, which frequent keys survive (Misra and Gries).
-void QueuedKeys::count(std::string_view key, int64_t now_ns) {
+void QueuedKeys::count(std::string_view key, MonoTime now) {
   constexpr size_t kMostKeys = 64, kShownBytes = 64;
-  if (const int64_t passed = now_ns / kPeriodNs - period_; passed > 0) {
+  if (const int64_t passed = now.time_since_epoch() / kPeriod - period_; passed > 0) {
     previous_ = std::exchange(current_, {});
     if (passed > 1) previous_.clear();
     period_ += passed;
@@ -23,10 +23,10 @@ void QueuedKeys::count(std::string_view key, int64_t now_ns) {
   std::erase_if(current_, [](const auto& each) { return each.second == 0; });
 }
 
-std::string QueuedKeys::note(int64_t now_ns) const {
+std::string QueuedKeys::note(MonoTime now) const {
   constexpr uint64_t kOften = 200;
   constexpr size_t kMostShown = 3;
-  const int64_t passed = now_ns / kPeriodNs - period_;
+  const int64_t passed = now.time_since_epoch() / kPeriod - period_;
   Counts all = passed == 0 ? previous_ : Counts();
   for (const auto& [name, times] : current_) all[name] += passed <= 1 ? times : 0;
   std::vector<std::pair<uint64_t, std::string>> worst;

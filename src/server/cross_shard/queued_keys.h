@@ -14,12 +14,12 @@ namespace holdfast {
 
 class QueuedKeys {
  public:
-  void count(std::string_view key, int64_t now_ns);
+  void count(std::string_view key, MonoTime now);
   // Names the worst keys and the remedy; empty if the layout is not slow.
-  std::string note(int64_t now_ns) const;
+  std::string note(MonoTime now) const;
 
  private:
-  static constexpr int64_t kPeriodNs = 10 * kNsPerSecond;
+  static constexpr Duration kPeriod = 10s;
   using Counts = std::map<std::string, uint64_t, std::less<>>;
 
   int64_t period_ = 0;

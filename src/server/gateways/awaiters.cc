@@ -66,7 +66,7 @@ void Awaiters::serve() {
     if (!serve(key)) later_.insert(key);
   }
   if (timer_is_set || later_.empty()) return;
-  reactor_.run_after(kAgainMs, lifetime_.guard([this] {
+  reactor_.run_after(from_ms(kAgainMs), lifetime_.guard([this] {
     changed_.merge(later_);
     later_.clear();
   }));

@@ -20,6 +20,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "resp/front.h"
 
 namespace holdfast {

@@ -8,8 +8,8 @@
 namespace holdfast {
 
 void OldReplies::drop(const Shards& shards, Clock& clock) {
-  if (clock.mono_ns() - looked_ns_ < kKeepMs * kNsPerMs) return;
-  looked_ns_ = clock.mono_ns();
+  if (clock.mono() - looked_at_ < from_ms(kKeepMs)) return;
+  looked_at_ = clock.mono();
   const std::map<ShardId, Mark> before = std::exchange(marks_, {});
   for (Shard* shard : shards.served()) {
     marks_[shard->id()] = {shard->epoch(), shard->last_seq()};

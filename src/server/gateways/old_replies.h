@@ -27,7 +27,7 @@ class OldReplies {
   };
 
   std::map<ShardId, Mark> marks_;
-  int64_t looked_ns_ = 0;
+  MonoTime looked_at_;
 };
 
 }  // namespace holdfast

@@ -11,6 +11,7 @@
 #include <map>
 #include <utility>
 
+#include "base/clock.h"
 #include "store/outcomes.h"
 
 namespace holdfast {
@@ -18,16 +19,16 @@ namespace holdfast {
 class RefusedWrites {
  public:
   // `tag` need not be given: the refusal of any request counts for lately().
-  void note(const WriteTag& tag, int slot, int64_t now_ns) {
+  void note(const WriteTag& tag, int slot, MonoTime now) {
     if (numbers_.size() >= kMost) numbers_.clear();
-    if (tag.given() && !overtakes(tag, slot, now_ns)) numbers_[{tag.session, slot}] = tag.number;
-    until_ns_ = now_ns + kKeptNs;
+    if (tag.given() && !overtakes(tag, slot, now)) numbers_[{tag.session, slot}] = tag.number;
+    until_ = now + kKeptTime;
   }
 
   // True if an earlier write of the same client to this slot has yet to come again.
-  bool overtakes(const WriteTag& tag, int slot, int64_t now_ns) {
+  bool overtakes(const WriteTag& tag, int slot, MonoTime now) {
     if (numbers_.empty() || !tag.given()) return false;
-    if (!lately(now_ns)) numbers_.clear();
+    if (!lately(now)) numbers_.clear();
     const auto found = numbers_.find({tag.session, slot});
     if (found == numbers_.end()) return false;
     if (tag.first <= found->second && found->second < tag.number) return true;
@@ -36,15 +37,15 @@ class RefusedWrites {
   }
 
   // True if any request was refused a moment ago.
-  bool lately(int64_t now_ns) const { return now_ns < until_ns_; }
+  bool lately(MonoTime now) const { return now < until_; }
 
  private:
   // Beyond these bounds a write can be overtaken, and its client then gets the refusal.
-  static constexpr int64_t kKeptNs = 1'000'000'000;
+  static constexpr Duration kKeptTime = 1s;
   static constexpr size_t kMost = 1 << 16;
 
   std::map<std::pair<uint64_t, int>, uint64_t> numbers_;  // by the gateway's client and the slot
-  int64_t until_ns_ = INT64_MIN;
+  MonoTime until_ = MonoTime::min();
 };
 
 }  // namespace holdfast

@@ -16,7 +16,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kKeeperTickMs = 1000;
+constexpr Duration kKeeperTick = 1s;
 
 std::string shared_path(const std::string& directory) {
   return directory + "/" + std::string(SharedKeeper::kFileName);
@@ -26,7 +26,7 @@ std::string shared_path(const std::string& directory) {
 
 SharedKeeper::SharedKeeper(Reactor& reactor, Disk& disk, const std::string& directory, Hooks hooks)
     : reactor_(reactor), disk_(disk), directory_(directory), hooks_(std::move(hooks)) {
-  reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
+  reactor_.run_after(kKeeperTick, lifetime_.guard([this] { every_second(); }));
 }
 
 Result<SharedState> SharedKeeper::read(Disk& disk, const std::string& directory) {
@@ -115,7 +115,7 @@ bool SharedKeeper::take(std::string_view encoded, bool catching_up) {
   }
   state_ = std::move(*state);
   encoded_ = std::make_shared<const std::string>(encoded);
-  changed_ns_ = reactor_.clock().mono_ns();
+  changed_at_ = reactor_.clock().mono();
   save();
   hooks_.adopt(state_, catching_up);
   if (PeerNet* net = hooks_.net()) {
@@ -197,7 +197,7 @@ std::vector<NodeId> SharedKeeper::behind() const {
 
 // A link drops messages while its queue is full, and a full disk may get room.
 void SharedKeeper::every_second() {
-  reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
+  reactor_.run_after(kKeeperTick, lifetime_.guard([this] { every_second(); }));
   for (const NodeId node : behind()) tell(node, true);
   if (PeerNet* net = hooks_.net(); net != nullptr && state_.revision != 0) {
     for (const NodeId node : net->nodes()) tell_key(node);
@@ -206,12 +206,12 @@ void SharedKeeper::every_second() {
 }
 
 std::vector<Problem> SharedKeeper::problems() const {
-  constexpr int64_t kPatienceNs = 3'000'000'000;
+  constexpr Duration kPatience = 3s;
   std::vector<Problem> found;
   if (!saved_.ok()) {
     found.push_back({"shared", "shared users and settings cannot be saved: " + saved_.message()});
   }
-  if (reactor_.clock().mono_ns() - changed_ns_ < kPatienceNs) return found;
+  if (reactor_.clock().mono() - changed_at_ < kPatience) return found;
   for (const NodeId node : behind()) {
     if (!revisions_.contains(node)) continue;  // it has only just connected
     found.push_back({"shared", "node " + std::to_string(node) +

@@ -84,7 +84,7 @@ class SharedKeeper {
   const Hooks hooks_;
   SharedState state_;
   Bytes encoded_;
-  int64_t changed_ns_ = 0;
+  MonoTime changed_at_;
   Status saved_;
   std::vector<std::string> drawn_keys_;
   std::map<NodeId, std::string> held_keys_;  // like held_

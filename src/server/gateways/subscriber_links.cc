@@ -27,7 +27,7 @@ void SubscriberLinks::every_100ms() {
 }
 
 void SubscriberLinks::note_idle_message() {
-  served_until_ns_ = clients_.clock().mono_ns();
+  served_until_ = clients_.clock().mono();
   ++idle_messages_;
 }
 
@@ -37,7 +37,7 @@ void SubscriberLinks::before_request(ClientConn& link) {
 }
 
 void SubscriberLinks::tell_all(int64_t time_us, const ClientConn* except) {
-  if (told_.serves) served_until_ns_ = clients_.clock().mono_ns();
+  if (told_.serves) served_until_ = clients_.clock().mono();
   told_ = source_();
   if (told_.serves) ticks_to_wait_ = 0;
   for (const auto& [id, known] : links_) {
@@ -48,8 +48,8 @@ void SubscriberLinks::tell_all(int64_t time_us, const ClientConn* except) {
 
 void SubscriberLinks::tell(ClientConn& client, int64_t time_us) const {
   int64_t idle_ms = told_.serves ? 0 : -1;
-  if (!told_.serves && served_until_ns_) {
-    idle_ms = std::max<int64_t>(1, (clients_.clock().mono_ns() - *served_until_ns_) / kNsPerMs);
+  if (!told_.serves && served_until_) {
+    idle_ms = std::max<int64_t>(1, (clients_.clock().mono() - *served_until_) / 1ms);
   }
   client.reply.push(4 + told_.others.size());
   client.reply.bulk("source");

@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "resp/clients.h"
 
 namespace holdfast {
@@ -70,7 +71,7 @@ class SubscriberLinks {
   // The wait is counted in ticks, because no link can come while a slow start holds the reactor.
   int ticks_to_wait_ = 10;
   Source told_;
-  std::optional<int64_t> served_until_ns_;
+  std::optional<MonoTime> served_until_;
   std::optional<int64_t> fence_us_;     // of a fence that is still to be told
   uint64_t idle_messages_ = 0;          // how many were published while the node served nothing
   std::map<uint64_t, uint64_t> links_;  // for each client's id, how many of those it knows of

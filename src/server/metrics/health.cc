@@ -25,7 +25,7 @@ constexpr size_t kShownKeyBytes = 64;
 
 class Finder {
  public:
-  explicit Finder(Server& server) : server_(server), now_ns_(server.clock().boot_ns()) {}
+  explicit Finder(Server& server) : server_(server), now_(server.clock().boot()) {}
 
   std::vector<Problem> find() {
     const std::vector<Shard*>& shards = server_.shards().all();
@@ -53,9 +53,8 @@ class Finder {
     of_ = one_of_several ? "shard " + std::to_string(shard.id()) + ": " : "";
     // A single server's core gets no ticks, so it does not notice how long a write has waited. No
     // other copy could take over either, so a write that is merely slow is not worth a report.
-    constexpr int64_t kPatienceNs = 2 * kNsPerSecond;
-    if (core.disk_stalled(now_ns_) ||
-        (core.alone() && now_ns_ - kPatienceNs >= core.disk_stalls_ns())) {
+    constexpr Duration kPatience = 2s;
+    if (core.disk_stalled(now_) || (core.alone() && now_ - kPatience >= core.disk_stalls_at())) {
       add("stalled", "the device does not complete what is written");
     }
     if (!core.trusted()) add("log", "the end of the log was lost: it comes from the other members");
@@ -73,7 +72,7 @@ class Finder {
           "this node has no data. A new group begins when all its members have been started; in an "
           "existing group, the primary sends a copy. If the other members have no primary, see "
           "docs/RECOVERY.md, \"A majority\"");
-    } else if (!core.hears_leader(now_ns_)) {
+    } else if (!core.hears_leader(now_)) {
       const std::string of_them =
           std::to_string(majority(voters)) + " of the " + std::to_string(voters);
       add("no-primary",
@@ -154,7 +153,7 @@ class Finder {
     const std::string* often = nullptr;
     for (Shard* shard : server_.shards().all()) {
       if (near == nullptr) near = shard->keyspace().cold().sorted_set_near_limit();
-      if (often == nullptr) often = shard->keyspace().cold().sorted_sets().read_often(now_ns_);
+      if (often == nullptr) often = shard->keyspace().cold().sorted_sets().read_often(now_);
     }
     if (near != nullptr) {
       add("sorted-set-size",
@@ -221,18 +220,18 @@ class Finder {
   }
 
   Server& server_;
-  const int64_t now_ns_;
+  const BootTime now_;
   std::string of_;  // which shard
   std::vector<Problem> found_;
 };
 
-std::string_view why_not_ready(const Shard& shard, int64_t now_ns) {
+std::string_view why_not_ready(const Shard& shard, BootTime now) {
   const ReplicaCore& core = shard.replica()->core();
   if (shard.failed()) return "the log failed";
   if (shard.serves()) {
     return shard.accepts_writes() ? "" : "the device or most other members do not answer";
   }
-  if (!core.hears_leader(now_ns)) return "there is no primary";
+  if (!core.hears_leader(now)) return "there is no primary";
   return core.whole() && core.trusted() ? "" : "the copy is not whole yet";
 }
 
@@ -241,12 +240,12 @@ std::string_view why_not_ready(const Shard& shard, int64_t now_ns) {
 std::string why_not_ready(Server& server) {
   if (server.loading() != nullptr) return "the store is being loaded";
   if (server.front().clients().stopping()) return "it stops";
-  const int64_t now_ns = server.clock().boot_ns();
+  const BootTime now = server.clock().boot();
   if (!server.shards().in_cluster()) {
     const Shard* only = server.shards().only();
     if (only == nullptr) return "it starts";
     if (server.source().has_part_of_copy()) return "the copy of its source is not complete yet";
-    const std::string_view why = why_not_ready(*only, now_ns);
+    const std::string_view why = why_not_ready(*only, now);
     // A rolling restart must not take the next member while this one cannot stand in for it.
     const ReplicaCore& core = only->replica()->core();
     const std::vector<Member>& voters = core.membership().voters;
@@ -264,7 +263,7 @@ std::string why_not_ready(Server& server) {
     const Shard* here = server.router().find_hosted(shard.id);
     const std::string_view why = *member != self   ? "its copy was on a disk that is gone"
                                  : here == nullptr ? "not opened yet"
-                                                   : why_not_ready(*here, now_ns);
+                                                   : why_not_ready(*here, now);
     if (!why.empty()) return "shard " + std::to_string(shard.id) + ": " + std::string(why);
   }
   return {};

@@ -34,10 +34,10 @@ void command_row(std::string_view name, const CallStats::OfCommand& stats, Metri
 void latency_row(std::string_view name, const CallStats::OfCommand& stats, MetricSheet& t) {
   constexpr std::pair<std::string_view, double> kParts[] = {
       {"p50", 0.5}, {"p99", 0.99}, {"p99.9", 0.999}};
-  if (!t.shows(stats.latency_ns != nullptr)) return;
+  if (!t.shows(stats.latency != nullptr)) return;
   t.begin_row("latency_percentiles_usec_", name, {{"cmd", name}});
   for (const auto& [part, fraction] : kParts) {
-    const uint64_t ns = stats.latency_ns == nullptr ? 0 : stats.latency_ns->percentile(fraction);
+    const uint64_t ns = stats.latency == nullptr ? 0 : stats.latency->percentile(fraction);
     t.add(MetricKind::kSummary, part, "redis_latency_percentiles_usec",
           MetricValue::fixed(double(ns) / 1000, 3),
           "Percentiles of the command's run time, in microseconds.",

@@ -64,10 +64,9 @@ uint64_t growth(uint64_t now, uint64_t* before) {
 // This only reads counters that INFO has anyway, so it adds nothing to the cost of a command.
 UsageFigures ServerFigures::take_usage() {
   constexpr double kRecentS = 60;
-  const int64_t now_ns = server_.clock().boot_ns();
-  const bool first = taken_ns_ == 0;
-  const double seconds =
-      std::max(1.0, static_cast<double>(now_ns - std::exchange(taken_ns_, now_ns)) / 1e9);
+  const BootTime now = server_.clock().boot();
+  const bool first = taken_at_ == BootTime();
+  const double seconds = std::max(1.0, to_seconds(now - std::exchange(taken_at_, now)));
   const auto rounded = [](double value) { return static_cast<uint64_t>(std::llround(value)); };
   const auto rate = [&](uint64_t count) { return rounded(static_cast<double>(count) / seconds); };
   const double fade = std::exp(-seconds / kRecentS);
@@ -125,7 +124,7 @@ Figures ServerFigures::take() {
   }
   Histogram commits;
   for (Shard* shard : server_.router().hosted_shards()) {
-    const Histogram& all = shard->traces().commit_ns();
+    const Histogram& all = shard->traces().commit_times();
     Histogram& before = commits_[shard->id()];
     if (all.count() < before.count()) before.reset();  // another shard of that number
     commits.add(all.since(before));

@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "base/types.h"
 #include "replica/consensus/message.h"
@@ -29,7 +30,7 @@ class ServerFigures {
   UsageFigures take_usage();
 
   Server& server_;
-  int64_t taken_ns_ = 0;
+  BootTime taken_at_;
   std::vector<Calls> calls_;                                    // by Command::id
   uint64_t hits_ = 0, misses_ = 0, evicted_ = 0, expired_ = 0;  // up to the last call
   std::map<ShardId, Histogram> commits_;                        // up to the last call

@@ -44,7 +44,7 @@ void add_commits(const Shards& shards, MetricSheet& t) {
   StepTimes steps;
   for (Shard* shard : shards.all()) {
     const WriteTraces& traces = shard->traces();
-    all.add(traces.commit_ns());
+    all.add(traces.commit_times());
     steps.logged.add(traces.steps().logged);
     steps.flushed.add(traces.steps().flushed);
     steps.committed.add(traces.steps().committed);
@@ -81,7 +81,7 @@ void add_room(const FigureSource& s, MetricSheet& t) {
 }
 
 // `shard` is null for the reference.
-void add_shard(const Shard* shard, int64_t now_ns, MetricSheet& t) {
+void add_shard(const Shard* shard, BootTime now, MetricSheet& t) {
   const ReplicaCore* core = shard == nullptr ? nullptr : &shard->replica()->core();
   const std::string id = shard == nullptr ? "" : std::to_string(shard->id());
   const bool serves = shard != nullptr && shard->serves();
@@ -95,8 +95,8 @@ void add_shard(const Shard* shard, int64_t now_ns, MetricSheet& t) {
     const MetricSheet::Labels labels = {{"shard", id}, {"node", node}};
     t.gauge("", "holdfast_copy_lag_entries", last - std::min(last, peer.durable),
             "At a primary: log entries that are not yet on the member's device.", labels);
-    if (!t.shows(peer.heard_ns > 0)) continue;  // not since this node leads
-    t.gauge("", "holdfast_copy_silent_seconds", double(now_ns - peer.heard_ns) / 1e9,
+    if (!t.shows(peer.heard_at > BootTime())) continue;  // not since this node leads
+    t.gauge("", "holdfast_copy_silent_seconds", to_seconds(now - peer.heard_at),
             "At a primary: seconds since the member was last heard from.", labels);
   }
 }
@@ -161,10 +161,10 @@ void add_metrics(const FigureSource& s, MetricSheet& t,
   add_room(s, t);
   add_backups(s, t);
   if (server == nullptr) {
-    add_shard(nullptr, 0, t);
+    add_shard(nullptr, {}, t);
   } else {
     for (const Shard* shard : server->router().hosted_shards())
-      add_shard(shard, server->clock().boot_ns(), t);
+      add_shard(shard, server->clock().boot(), t);
   }
   if (has_map) t.gauge("", "holdfast_moves", map.moves.size(), "Moves of slots under way.");
   if (t.shows(s.options.mode == Mode::kCoordinator)) {

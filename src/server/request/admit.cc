@@ -76,7 +76,7 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
 [[gnu::always_inline]] inline bool Session::waits_for_move(const Command& command,
                                                            const Route& route) {
   constexpr int kMostLooks = 10;
-  const int most = !of_gateway() ? kMostLooks : gateway->refused.lately(request.came_ns) ? 0 : 1;
+  const int most = !of_gateway() ? kMostLooks : gateway->refused.lately(request.came_at) ? 0 : 1;
   if (moves_awaited_ >= most) return false;
   const uint32_t flags = effective_flags(command);
   if (server_.router().waits_for_move(flags, command, route) ||
@@ -142,7 +142,7 @@ bool Session::needs_newest() const {
                                                           const Route& route) const {
   if (route.shard == nullptr || route.shard->serves() || !needs_newest()) return false;
   return command.suits_replicas && !route.spans && !route.crosses_slots && !in_multi &&
-         request.stage == NodeRequest::Stage::kNew && request.came_ns >= redirects_until_ns_ &&
+         request.stage == NodeRequest::Stage::kNew && request.came_at >= redirects_until_ &&
          route.shard->shows_committed() && !server_.source().refuses_stale_data();
 }
 
@@ -242,15 +242,14 @@ std::string Session::not_served(const Command& command, std::span<const std::str
     // The number behind BEFORE is that of a later write, so it does not give the read's own place.
     const bool overtakes = refuses_slot(route.slot) ||
                            (of_gateway() && !request.guards &&
-                            gateway->refused.overtakes(number, route.slot, request.came_ns));
+                            gateway->refused.overtakes(number, route.slot, request.came_at));
     if (!overtakes) return reason;
     reason = errors::kServedSince;
   } else if (!serves || reason == errors::kMoving) {
     slot_refused(route.slot);
-    if (!of_gateway() && !command.suits_replicas)
-      redirects_until_ns_ = request.came_ns + kNsPerSecond;
+    if (!of_gateway() && !command.suits_replicas) redirects_until_ = request.came_at + 1s;
   }
-  if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
+  if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
   return reason;
 }
 
@@ -275,7 +274,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   if (!reason.empty()) return reason;
   if (lock == Lock::kOverdue) {
-    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
     return std::string(kKeyLocked);
   }
   if (settings.db != 0 && may_write(flags)) {

@@ -99,7 +99,7 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
 // Returns the `cheap_bytes` of Rollback::begin() if the script or transaction may have to be
 // undone. An undo that is only meant to save a read must not read much itself.
 [[gnu::always_inline]] inline std::optional<uint64_t> Session::begin_nesting(
-    const CommandContext& context, const Route& route, int64_t now_ns) {
+    const CommandContext& context, const Route& route, MonoTime now) {
   constexpr uint64_t kCheapBytes = 16 << 20, kCheaperThanReadsBytes = 256 << 10;
   const Command& command = context.command;
   const uint32_t flags = effective_flags(command);
@@ -108,13 +108,13 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
   nesting = {.home = route.keyless ? route.shard : nullptr,
              .may_prepare = request.small_reply_end != UINT64_MAX ||
                             may_meet_cold_data(server_.shards(), flags, transaction_.get())};
-  if (source == nullptr && has_script) nesting.ends_ns = server_.executor().end_of_scripts(now_ns);
+  if (source == nullptr && has_script) nesting.ends_at = server_.executor().end_of_scripts(now);
   if (rolls_back(*this, command, server_.options())) return 0;
   const auto may_reach = [&] {
     return (may_span_shards() || may_span_node(*this, server_)) &&
            may_reach_out(server_.scripting().scripts(), context, queue_of(command));
   };
-  if (nesting.ends_ns != 0 || (has_script && may_reach())) return kCheapBytes;
+  if (nesting.ends_at != MonoTime() || (has_script && may_reach())) return kCheapBytes;
   if (nesting.may_prepare) return kCheaperThanReadsBytes;
   // A reply may outgrow the memory when only some of the writes have run.
   const Transaction* queue = queue_of(command);
@@ -125,22 +125,22 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
 
 // Begins the entry and runs the handler. `alone`: the entry is not shared with like requests.
 [[gnu::always_inline]] inline void Session::run_here(CommandContext& context, const Route& route,
-                                                     bool alone, int64_t* clock_ns) {
+                                                     bool alone, MonoTime* clock_now) {
   Executor& executor = server_.executor();
   const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
   if (server_.admission().may_lack_readers() && may_wait_for_readers()) {
     request.small_reply_end = output.position() + clients().memory().unread().small_bytes();
   }
   const std::optional<uint64_t> undo =
-      nests ? begin_nesting(context, route, *clock_ns) : std::nullopt;
+      nests ? begin_nesting(context, route, *clock_now) : std::nullopt;
   const auto hits = front.stats().keyspace_hits, misses = front.stats().keyspace_misses;
   executor.begin(context, route, alone || undo ? 0 : server_.batch().run);
   if (undo) {
-    executor.run_undoable(context, route, clock_ns, *undo);
+    executor.run_undoable(context, route, clock_now, *undo);
   } else if (!nests && !route.everywhere && has_cold_data(context.shard())) {
-    executor.run_or_meet_pages(context, clock_ns);
+    executor.run_or_meet_pages(context, clock_now);
   } else {
-    executor.run(context, clock_ns);
+    executor.run(context, clock_now);
   }
   request.small_reply_end = UINT64_MAX;
   if (context.restart() < CommandContext::Restart::kPrepared) return;
@@ -168,7 +168,7 @@ void Session::start_over(const CommandContext& context) {
                                                            bool traced) {
   const bool failed = reply.error_count() != start.errors;
   if (failed && is_refusal(context, start)) {
-    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_ns);
+    if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
   } else {
     if (number.given() && gateway->is_worth_remembering(context, number)) {
       gateway->remember_outcome(context, route, number, start.position);
@@ -207,7 +207,7 @@ void Session::await_confirmation(const CommandContext& context, const Route& rou
 }
 
 void Session::apply(const Command& command, const ParsedRequest& parsed, const Route& route,
-                    int64_t now_ms, int64_t* clock_ns) {
+                    int64_t now_ms, MonoTime* clock_now) {
   const auto args = args_of(parsed);
   const uint64_t start = output.position();
   WriteTag number = std::exchange(request.number, {});
@@ -238,7 +238,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   context.within = slots.get();
   last_command = &command;
   if (server_.scripting().running != nullptr) {  // Its entry is open, and this command only reads.
-    executor.run(context, clock_ns);
+    executor.run(context, clock_now);
     return finish_reply(&command, start, context.observed());
   }
   if (number.given() && !gateway->is_first_run(context, route, number)) return;
@@ -247,21 +247,21 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   if (route.spans && !is_confined) {
     run_over_shards(context, route, number, parsed.traced,
                     rolls_back(*this, command, server_.options()));
-    *clock_ns = server_.clock().mono_ns();
+    *clock_now = server_.clock().mono();
     return;
   }
   // EXEC forgets the flags of its commands when it runs.
   const bool is_confirmable = (route.shard == nullptr || !route.shard->replica()->core().alone()) &&
                               needs_data(effective_flags(command), command);
-  CallTimes times{request.came_ns, *clock_ns};
+  CallTimes times{request.came_at, *clock_now};
   const ReplyWriter::Mark mark{start, reply.error_count()};
   if (route.spans) [[unlikely]] {
     executor.begin(context, route, 0);
     reply.error(kFunctionReplaced);
   } else {
-    run_here(context, route, parsed.traced || &command != parsed.command, clock_ns);
+    run_here(context, route, parsed.traced || &command != parsed.command, clock_now);
   }
-  times.applied_ns = *clock_ns;
+  times.applied_at = *clock_now;
   if (context.waits() && (context.starts_over() || block_reason_ == BlockReason::kRepeat)) {
     executor.end(context, route, times);
     if (!context.starts_over()) depends_on.add(context.observed());
@@ -277,11 +277,11 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     if (is_confirmable && !closing()) await_confirmation(context, route, parsed.end, start);
   }
   settle_pushes();
-  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+  if (server_.after_command()) *clock_now = server_.clock().mono();
 }
 
 void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
-                          int64_t* clock_ns) {
+                          MonoTime* clock_now) {
   const auto args = args_of(parsed);
   const uint64_t start = output.position();
   last_command = parsed.command;
@@ -290,9 +290,9 @@ void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64
                          route);
   context.set_first_key(parsed.key, parsed.key_index);
   executor.begin(context, route, server_.batch().run);
-  CallTimes times{request.came_ns, *clock_ns};
-  executor.run(context, clock_ns);
-  times.applied_ns = *clock_ns;
+  CallTimes times{request.came_at, *clock_now};
+  executor.run(context, clock_now);
+  times.applied_at = *clock_now;
   executor.end(context, route, times);
   depends_on.add(context.observed());
   if (block_reason_ == BlockReason::kRepeat) {
@@ -301,7 +301,7 @@ void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64
     finish_reply(parsed.command, start, context.observed());
   }
   settle_pushes();
-  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+  if (server_.after_command()) *clock_now = server_.clock().mono();
 }
 
 void Session::finish_reply(const CommandContext& context, uint64_t start) {

@@ -131,7 +131,7 @@ Preparation::State Preparation::search(const Needs::Search& needed) {
 
 Preparation::State Preparation::wake_after(int64_t ms) {
   reactor_.cancel(timer_);
-  timer_ = reactor_.run_after(ms, [this] {
+  timer_ = reactor_.run_after(from_ms(ms), [this] {
     timer_ = 0;
     wake_();
   });

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/budget.h"
+#include "base/clock.h"
 #include "replica/transactions/steps.h"
 #include "store/key.h"
 #include "store/outcomes.h"
@@ -84,7 +85,7 @@ struct NodeRequest {
   std::shared_ptr<const ReadCheck> check;               // that came with those slots, if any
 
   Budget budget;
-  int64_t came_ns = 0;  // when it was read
+  MonoTime came_at = {};  // when it was read
   bool has_waited = false;
   bool stands_in = false;          // A replica answers it, and must give what the primary would.
   uint64_t large_reply_bytes = 0;  // of a reply that was taken back for lack of room
@@ -98,7 +99,7 @@ struct NodeRequest {
 
   // One run of its script or transaction.
   struct Nesting {
-    int64_t ends_ns = 0;          // when its scripts are ended; 0: never
+    MonoTime ends_at = {};        // when its scripts are ended; 0: never
     const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
     bool may_prepare = false;     // it starts over if it has to wait, and can still be undone
     bool meets_pages = false;     // the command that runs ends at a cold page (PageIsCold)

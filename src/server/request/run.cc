@@ -110,7 +110,7 @@ void NodeRequest::end() {
 
 // Returns what the request waits for, or kNone if it has ended. `place`: in the batch.
 BlockReason Session::take_steps(const ParsedRequest& parsed, size_t place, size_t bytes,
-                                const Route& route, int64_t now_ms, int64_t* clock_ns) {
+                                const Route& route, int64_t now_ms, MonoTime* clock_now) {
   const auto args = args_of(parsed);
   const Command* command = parsed.command == nullptr ? nullptr : parsed.command->called(args);
   Verdict verdict = command == nullptr ? Verdict() : admit(*command, parsed, route, now_ms);
@@ -125,7 +125,7 @@ BlockReason Session::take_steps(const ParsedRequest& parsed, size_t place, size_
   const auto offsets =
       stream == nullptr ? SourceStream::Offsets() : stream->note(parsed.command, bytes);
   if (is_admitted) {
-    apply(*command, parsed, route, now_ms, clock_ns);
+    apply(*command, parsed, route, now_ms, clock_now);
   } else if (Front::called(*this, parsed.command, args) != nullptr) {  // That refuses the unknown.
     request.drop_prefixes();
     request.traced_lock = {};
@@ -223,12 +223,12 @@ Preparation& Session::preparation() {
 
 // False: the request waits. Otherwise `used` is moved to its end.
 [[gnu::always_inline]] inline bool Session::run_request(size_t place, const Arrival& arrival,
-                                                        size_t* used, int64_t* clock_ns) {
+                                                        size_t* used, MonoTime* clock_now) {
   const ParsedRequest parsed = server_.batch().requests[place];
   // A gateway sends a TAG with each write. It needs no checks, and leaves the entry open.
   if (parsed.is_tag && of_gateway() && !in_multi) {
     *used = parsed.end;
-    front.stats().calls.ran(*parsed.command, 0);
+    front.stats().calls.ran(*parsed.command, 0s);
     take_tag(args_of(parsed));
     return true;
   }
@@ -236,7 +236,7 @@ Preparation& Session::preparation() {
   if (parsed.argc == 2 && of_gateway() && !in_multi && !parsed.traced &&
       args_of(parsed)[0] == "WITHIN") {
     *used = parsed.end;
-    front.stats().calls.ran(*parsed.command, 0);
+    front.stats().calls.ran(*parsed.command, 0s);
     take_slots(*this, args_of(parsed)[1]);
     return true;
   }
@@ -253,15 +253,15 @@ Preparation& Session::preparation() {
   if (may_leave && (gateway->turns_away() || route.spans) &&
       !is_prefix(parsed.command, args_of(parsed))) {
     gateway->turn_away();
-  } else if (server_.admission().turn_is_over(id(), *clock_ns - arrival.mono_ns) &&
+  } else if (server_.admission().turn_is_over(id(), *clock_now - arrival.mono) &&
              server_.scripting().running == nullptr && source == nullptr) {
     wait = BlockReason::kTurn;
   } else if (is_plain(parsed, route, arrival.wall_ms)) {
     HF_ASSERT(!kChecksPlain || admit(*parsed.command, parsed, route, arrival.wall_ms).goes());
-    apply_plain(parsed, route, arrival.wall_ms, clock_ns);
+    apply_plain(parsed, route, arrival.wall_ms, clock_now);
     if (block_reason_ == BlockReason::kRepeat) wait = block_reason_;
   } else {
-    wait = take_steps(parsed, place, parsed.end - *used, route, arrival.wall_ms, clock_ns);
+    wait = take_steps(parsed, place, parsed.end - *used, route, arrival.wall_ms, clock_now);
   }
   if (wait != BlockReason::kNone) {
     if (!may_leave || !is_own_wait(wait, full_log_)) {
@@ -274,7 +274,7 @@ Preparation& Session::preparation() {
   }
   *used = parsed.end;
   if (request.has_waited || request.preparation || request.progress) request.end();
-  request.came_ns = arrival.mono_ns;
+  request.came_at = arrival.mono;
   if (output.unsent_bytes() >= kSendAtOnceBytes) {
     if (!output.held()) send_now();
     wait_for_itself();
@@ -282,10 +282,10 @@ Preparation& Session::preparation() {
   return true;
 }
 
-// `clock_ns`: when the input was read; set to the end of the last command.
-size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
+// `clock_now`: when the input was read; set to the end of the last command.
+size_t Session::run_requests(std::string_view input, MonoTime* clock_now) {
   size_t used = 0;
-  const Arrival arrival{server_.clock().wall_ms(), *clock_ns};
+  const Arrival arrival{server_.clock().wall_ms(), *clock_now};
   server_.shards().set_access_clock(static_cast<uint32_t>(arrival.wall_ms / 1000));
   last_active_ms_ = arrival.wall_ms;
   if (request.stage == NodeRequest::Stage::kAnswered && may_run()) [[unlikely]] {
@@ -293,7 +293,7 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
     RequestParser().parse(input, &used, &words, {input.size(), true});
     request.end();
   }
-  if (!request.has_waited) request.came_ns = arrival.mono_ns;
+  if (!request.has_waited) request.came_at = arrival.mono;
   bool all_ran = false;
   while (may_run() && !all_ran) {
     size_t parsed_to = used;
@@ -302,7 +302,7 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
     const size_t count = server_.batch().requests.size();
     if (count > 1) prefetch_batch(server_.batch(), server_.shards(), settings.db);
     for (size_t i = 0; i < count && may_run(); ++i) {
-      if (!run_request(i, arrival, &used, clock_ns)) break;
+      if (!run_request(i, arrival, &used, clock_now)) break;
     }
     parser_.forget_inline();
     if (!may_run()) break;
@@ -341,7 +341,7 @@ void Session::wait_for(BlockReason reason) {
   // A reply may pass larger ones that came a little earlier, by a second for each megabyte.
   const uint64_t later_us =
       reason == BlockReason::kReaders ? std::min<uint64_t>(request.large_reply_bytes, 10 << 20) : 0;
-  server_.admission().enter(id(), request.came_ns + 1000 * static_cast<int64_t>(later_us), reason,
+  server_.admission().enter(id(), request.came_at + static_cast<int64_t>(later_us) * 1us, reason,
                             reason == BlockReason::kLog ? full_log_ : nullptr);
 }
 

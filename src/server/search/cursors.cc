@@ -30,7 +30,7 @@ void Cursors::add(uint64_t id, Cursor cursor) {
 }
 
 void Cursors::start_timer(uint64_t id, Held& held) {
-  held.timer = reactor_.run_after(held.cursor.options.idle_ms, [this, id] { erase(id); });
+  held.timer = reactor_.run_after(from_ms(held.cursor.options.idle_ms), [this, id] { erase(id); });
 }
 
 Cursor* Cursors::use(uint64_t id, const std::shared_ptr<const bool>& identity,

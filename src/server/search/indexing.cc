@@ -92,26 +92,26 @@ void Indexing::renew_headroom() {
 }
 
 std::function<bool()> Indexing::time_to_catch_up() const {
-  constexpr int64_t kCatchUpNs = 25'000'000;
+  constexpr Duration kCatchUpTime = 25ms;
   Clock& clock = reactor_.clock();
-  const int64_t until_ns = clock.mono_ns() + kCatchUpNs - caught_up_ns_;
-  return [&clock, until_ns] { return clock.mono_ns() < until_ns; };
+  const MonoTime until = clock.mono() + kCatchUpTime - catch_up_time_;
+  return [&clock, until] { return clock.mono() < until; };
 }
 
 // Searches share the time with the turn's end. So a search that runs out of it leaves its shard
 // behind, and meets no new writes in the next turn.
 bool Indexing::catch_up(search::Index& index) {
   if (!index.is_behind()) return true;
-  const int64_t began_ns = reactor_.clock().mono_ns();
+  const MonoTime began_at = reactor_.clock().mono();
   index.catch_up(time_to_catch_up());
-  caught_up_ns_ += reactor_.clock().mono_ns() - began_ns;
+  catch_up_time_ += reactor_.clock().mono() - began_at;
   return !index.is_behind();
 }
 
 // The shard at which the time runs out comes last in the next turn, so it can starve no other.
 void Indexing::work() {
   const std::function<bool()> has_time = time_to_catch_up();
-  caught_up_ns_ = 0;
+  catch_up_time_ = {};
   renew_headroom();
   bool ran_out = false, held_up = false;
   for (size_t place = first_, end = first_ + hosted_.size(); place < end; ++place) {

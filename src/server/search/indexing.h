@@ -69,9 +69,9 @@ class Indexing {
   TimeShare share_;
   const std::unique_ptr<Cursors> cursors_;
   std::vector<std::pair<Shard*, std::unique_ptr<search::Indexes>>> hosted_;
-  size_t next_ = 0;           // the shard, by its place, that works first
-  size_t first_ = 0;          // the shard, by its place, that catches up first
-  int64_t caught_up_ns_ = 0;  // what searches have spent on catching up in this turn
+  size_t next_ = 0;              // the shard, by its place, that works first
+  size_t first_ = 0;             // the shard, by its place, that catches up first
+  Duration catch_up_time_ = {};  // what searches have spent on catching up in this turn
 };
 
 }  // namespace holdfast

@@ -13,7 +13,7 @@ void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
   to_ = std::move(to);
   plan_ = std::move(plan);
   asked_for_modules_ = false;
-  begun_ns_ = host_.reactor.clock().mono_ns();
+  begun_at_ = host_.reactor.clock().mono();
   log_info("giving the lead to a server that follows this one",
            {{"host", plan_.host}, {"port", uint64_t{plan_.port}}});
   const int64_t now_ms = host_.reactor.clock().wall_ms();
@@ -31,7 +31,7 @@ void Failover::abort(std::string_view why) {
 void Failover::look() {
   constexpr int64_t kAgainMs = 5;
   if (!waits()) return;
-  const int64_t waited_ms = (host_.reactor.clock().mono_ns() - begun_ns_) / kNsPerMs;
+  const int64_t waited_ms = (host_.reactor.clock().mono() - begun_at_) / 1ms;
   const bool late = plan_.timeout_ms != 0 && waited_ms >= plan_.timeout_ms;
   if (!shard_->accepts_writes()) return abort("it has none");
   if (!host_.followers.is_connected(*to_))
@@ -48,7 +48,7 @@ void Failover::look() {
     return give(same);
   }
   to_->ask();
-  host_.reactor.run_after(kAgainMs, lifetime_.guard([this] { look(); }));
+  host_.reactor.run_after(from_ms(kAgainMs), lifetime_.guard([this] { look(); }));
 }
 
 // A follower that has not answered without a login is asked again, with the one that it would be

@@ -54,7 +54,7 @@ class Failover {
   Shard* shard_ = nullptr;
   std::shared_ptr<Follower> to_;
   Plan plan_;
-  int64_t begun_ns_ = 0;
+  MonoTime begun_at_;
   bool asked_for_modules_ = false;
   Lifetime lifetime_;
 };

@@ -301,8 +301,8 @@ bool Follower::more_to_send() const {
   return !std::ranges::all_of(logs_, [](const auto& log) { return log->at_end(); });
 }
 
-void Follower::confirmed(uint64_t offset, uint64_t synced, int64_t now_ns) {
-  heard_ns_ = now_ns;
+void Follower::confirmed(uint64_t offset, uint64_t synced, MonoTime now) {
+  heard_at_ = now;
   awaited_ = false;
   if (terms.notes && synced != 0) is_stored_ = true;
   if (state_ == State::kWaits) state_ = State::kStreams;

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "replica/shards.h"
 #include "resp/client_conn.h"
 #include "resp/commit_point.h"
@@ -74,7 +75,7 @@ class Follower {
   // With a new connection, from there on. False: that is not kept any more.
   bool resume(uint64_t offset, ClientConn& client);
   // `synced`: up to there its file has it, too; 0: it has not said.
-  void confirmed(uint64_t offset, uint64_t synced, int64_t now_ns);
+  void confirmed(uint64_t offset, uint64_t synced, MonoTime now);
   // Whether a backup has said since the last call that it is stored. It says so with `synced`.
   bool take_stored() { return std::exchange(is_stored_, false); }
   // While it is frozen it is sent nothing.
@@ -98,7 +99,7 @@ class Follower {
   bool sent_all() const { return state_ == State::kStreams && !more_to_send(); }
   // The newest entry of the first shard that it has confirmed.
   Seq confirmed_seq() const { return up_to_date() ? logs_.front()->at() : confirmed_seq_; }
-  int64_t heard_ns() const { return heard_ns_; }
+  MonoTime heard_at() const { return heard_at_; }
   bool copies() const { return state_ != State::kStreams; }
   size_t memory() const { return gathered_.size() + unconfirmed_bytes_; }
   // Bytes of log since the copy began.
@@ -163,7 +164,7 @@ class Follower {
   uint64_t synced_ = 0;  // offset
   Seq synced_seq_ = 0;   // at most that of synced_
   Place to_sync_;        // what synced_seq_ is to be next
-  int64_t heard_ns_ = 0;
+  MonoTime heard_at_;
   std::optional<Address> primary_;  // to be told of
   bool is_stored_ = false;
   bool frozen_ = false;

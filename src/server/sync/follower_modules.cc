@@ -10,7 +10,7 @@ namespace holdfast {
 
 // A command without its arguments does nothing, and Redis says what is wrong even before a login.
 void FollowerModules::ask(Net& net, Clock& clock, const Target& follower) {
-  constexpr int64_t kAnswerNs = 3 * kNsPerSecond;
+  constexpr Duration kAnswerTime = 3s;
   std::string commands = follower.login();
   logs_in_ = !commands.empty();
   for (Module& one : modules_) {
@@ -18,7 +18,7 @@ void FollowerModules::ask(Net& net, Clock& clock, const Target& follower) {
     append_command(&commands, {one.command});
   }
   clock_ = &clock;
-  deadline_ns_ = clock.mono_ns() + kAnswerNs;
+  deadline_ = clock.mono() + kAnswerTime;
   answered_ = 0;
   conn_ = follower.connect(net, clock);
   if (conn_ != nullptr) conn_->send(std::move(commands));
@@ -37,7 +37,7 @@ bool FollowerModules::poll() {
     // A module that checks its own arguments is not reached on a replica.
     if (answer->starts_with("-READONLY")) support = Support::kPresent;
   }
-  if (answered_ == modules_.size() || conn_->closed() || clock_->mono_ns() > deadline_ns_) {
+  if (answered_ == modules_.size() || conn_->closed() || clock_->mono() > deadline_) {
     conn_ = nullptr;
   }
   return conn_ != nullptr;

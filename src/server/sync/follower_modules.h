@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "resp/protocol/resp_conn.h"
 #include "store/object.h"
 
@@ -44,7 +45,7 @@ class FollowerModules {
                                   {ObjectType::kBloom, "BF.ADD", "Bloom filters"}}};
   Clock* clock_ = nullptr;  // null: the follower was never asked
   std::unique_ptr<RespConn> conn_;
-  int64_t deadline_ns_ = 0;
+  MonoTime deadline_;
   bool logs_in_ = false;  // The next answer is that to AUTH.
   size_t answered_ = 0;
 };

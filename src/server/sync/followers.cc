@@ -104,16 +104,16 @@ void Followers::note_backup(const Follower& backup, int64_t now_ms) {
 // Clients come first: whoever waits for the copy has more time than they.
 bool Followers::work_for(Known& one, ClientConn& client, int64_t now_ms) {
   if (!one.follower->copies()) return one.follower->work(client, now_ms);
-  const int64_t begun_ns = reactor_.clock().mono_ns();
-  if (begun_ns < one.rests_until_ns) return false;
+  const MonoTime begun_at = reactor_.clock().mono();
+  if (begun_at < one.rests_until) return false;
   const bool more = one.follower->work(client, now_ms);
   const uint64_t input = clients_.stats.input_bytes;
   if (std::exchange(one.input_bytes, input) == input || !more) return more;
-  const double took_ns = static_cast<double>(reactor_.clock().mono_ns() - begun_ns);
-  const auto rest_ns = static_cast<int64_t>(took_ns * share_of_clients(*one.follower));
-  one.rests_until_ns = begun_ns + rest_ns;
-  if (rest_ns < kNsPerMs) return more;
-  reactor_.run_after(1 + rest_ns / kNsPerMs, [] {});  // the next turn
+  const Duration took = reactor_.clock().mono() - begun_at;
+  const auto rest = std::chrono::duration_cast<Duration>(took * share_of_clients(*one.follower));
+  one.rests_until = begun_at + rest;
+  if (rest < 1ms) return more;
+  reactor_.run_after(rest, [] {});  // the next turn
   return false;
 }
 
@@ -139,7 +139,7 @@ void Followers::drop_if_stalled(Known& one) {
 }
 
 void Followers::tick() {
-  reactor_.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
+  reactor_.run_after(from_ms(kTickMs), lifetime_.guard([this] { tick(); }));
   const bool asks = ++ticks_ % kAskedAgainS == 0;
   awaited_.erase(ticks_);
   for (Known& one : known_) {
@@ -157,12 +157,12 @@ void Followers::tick() {
 
 std::vector<Followers::Connected> Followers::connected() const {
   std::vector<Connected> all;
-  const int64_t now_ns = reactor_.clock().mono_ns();
+  const MonoTime now = reactor_.clock().mono();
   for (const Known& one : known_) {
     const ClientConn* client = client_of(one);
     if (client == nullptr || one.follower->terms.copy_only || one.follower->terms.notes) continue;
-    const int64_t heard_ns = one.follower->heard_ns();
-    all.push_back({*client, one.follower, heard_ns == 0 ? 0 : (now_ns - heard_ns) / kNsPerSecond,
+    const MonoTime heard_at = one.follower->heard_at();
+    all.push_back({*client, one.follower, heard_at == MonoTime() ? 0 : (now - heard_at) / 1s,
                    one.sent_all ? static_cast<int64_t>(one.follower->sent_offset()) : -1});
   }
   return all;

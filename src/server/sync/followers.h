@@ -82,7 +82,7 @@ class Followers {
     int64_t gone_s = 0;  // its connection
     // While it is copied: until when clients have the server to themselves, and what had come from
     // them before.
-    int64_t rests_until_ns = 0;
+    MonoTime rests_until = {};
     uint64_t input_bytes = 0;
     bool sent_all = false;  // when the last turn ended
     int64_t stalled_s = 0;  // for so long it has read nothing of its copy

@@ -48,7 +48,7 @@ bool RedisSource::refuse_circle() {
 // answer to INFO, which a small copy can overtake.
 void RedisSource::judge_copy(int64_t after_ms) {
   constexpr int64_t kLookMs = 10;
-  host_.reactor.run_after(after_ms, lifetime_.guard([this, of = client_] {
+  host_.reactor.run_after(from_ms(after_ms), lifetime_.guard([this, of = client_] {
     if (client_ != of || client() == nullptr) return;
     if (refuse_circle()) return client()->close_now("its server has its data from here");
     if (watch_ && watch_->awaits_first_info()) return judge_copy(kLookMs);

@@ -129,9 +129,8 @@ void Migration::look_at_target() {
     over_ = true;
     return;
   }
-  const bool silent =
-      (owes || !conn_->sent_all()) && part_.empty() &&
-      (host_.reactor.clock().mono_ns() - conn_->active_ns()) / 1'000'000 > terms.timeout_ms;
+  const bool silent = (owes || !conn_->sent_all()) && part_.empty() &&
+                      (host_.reactor.clock().mono() - conn_->active_at()) / 1ms > terms.timeout_ms;
   if (!conn_->closed() && !silent) return;
   if (!conn_->connected() && !conn_->closed()) {
     return end_with("IOERR error or timeout connecting to the client");
@@ -169,7 +168,7 @@ MigrationLink Migrations::connect(const Target& target) {
 void Migrations::turn() {
   std::erase_if(kept_, [this](const auto& link) {
     return link.conn->closed() || !link.conn->input().empty() ||
-           host_.reactor.clock().mono_ns() - link.conn->active_ns() > kKeptNs;
+           host_.reactor.clock().mono() - link.conn->active_at() > kKeptTime;
   });
   bool another = false;
   std::erase_if(running_, [this, &another](const Running& which) {
@@ -189,7 +188,7 @@ void Migrations::turn() {
 // In a turn of its own: what it deletes there belongs to an entry.
 void Migrations::tell(const Running& which) {
   if (which.second.expired() || host_.run_again(which.first)) return;
-  host_.reactor.run_after(kPauseMs, lifetime_.guard([this, which] { tell(which); }));
+  host_.reactor.run_after(from_ms(kPauseMs), lifetime_.guard([this, which] { tell(which); }));
 }
 
 }  // namespace holdfast

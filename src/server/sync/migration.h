@@ -123,7 +123,7 @@ class Migrations {
   size_t kept() const { return kept_.size(); }
 
  private:
-  static constexpr int64_t kKeptNs = 10'000'000'000;
+  static constexpr Duration kKeptTime = 10s;
   static constexpr size_t kMostKept = 64;
   static constexpr int64_t kPauseMs = 20;
 

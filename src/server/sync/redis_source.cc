@@ -152,7 +152,7 @@ void RedisSource::connect() {
 }
 
 void RedisSource::tick() {
-  host_.reactor.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
+  host_.reactor.run_after(from_ms(kTickMs), lifetime_.guard([this] { tick(); }));
   remove_spent_copy();
   if (!follows()) return look();
   if (asks_behind_ != 0 || stream_->at.halted) return;
@@ -465,7 +465,7 @@ void RedisSource::carried_out(Shard& shard, int db) {
   stream_->at.db = db;
   shard.emit(Effect::remember(stream_->at.progress()));
   if (std::exchange(tells_later_, true)) return;
-  host_.reactor.run_after(kTellMs, lifetime_.guard([this] {
+  host_.reactor.run_after(from_ms(kTellMs), lifetime_.guard([this] {
     tells_later_ = false;
     tell_soon();
   }));

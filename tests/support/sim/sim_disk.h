@@ -44,6 +44,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/io/disk.h"
 #include "base/random.h"
 
@@ -101,7 +102,7 @@ class SimDisk final : public Disk {
   void set_delay(int64_t max_ms) { delays_ = static_cast<uint64_t>(max_ms) + 1; }
   void set_speed(uint64_t bytes) { speed_ = bytes; }  // 0: any
   void be_in_cloud() { in_cloud_ = true; }
-  void stall_until(int64_t mono_ns) { stalled_until_ns_ = mono_ns; }
+  void stall_until(MonoTime mono) { stalled_until_ = mono; }
   void hold_reads(uint64_t bytes) { held_reads_ = bytes; }
   void misdirect_next_write(const std::string& path);
 
@@ -164,8 +165,8 @@ class SimDisk final : public Disk {
   uint64_t delays_ = 4;  // of asynchronous calls: 0 to 3 ms
   uint64_t speed_ = 0;
   bool in_cloud_ = false;
-  int64_t busy_until_ns_ = 0;  // in the cloud
-  int64_t stalled_until_ns_ = 0;
+  MonoTime busy_until_;  // in the cloud
+  MonoTime stalled_until_;
   uint64_t held_reads_ = UINT64_MAX;  // bytes, at least
 };
 

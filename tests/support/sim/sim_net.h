@@ -61,7 +61,7 @@ class SimNet final : public Net {
   void reset(const std::string& a, const std::string& b);
   void power_off(const std::string& host);
   void power_on(const std::string& host);
-  void pause(const std::string& host, int64_t ns);
+  void pause(const std::string& host, Duration time);
   void set_latency(int64_t min_us, int64_t max_us);
 
  private:

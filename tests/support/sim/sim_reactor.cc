@@ -10,18 +10,14 @@
 
 namespace holdfast {
 
-void SimClock::freeze_for(int64_t ns) {
-  const int64_t shown_ns = mono_ns();
-  thaws_ns_ = std::max(thaws_ns_, now_ns_ + ns);
-  frozen_ns_ = thaws_ns_ - shown_ns;
+void SimClock::freeze_for(Duration time) {
+  const MonoTime shown_at = mono();
+  thaws_at_ = std::max(thaws_at_, now_ + time);
+  frozen_ = thaws_at_ - shown_at;
 }
 
-TimerId SimReactor::run_after(int64_t delay_ms, Task task) {
-  return run_after_ns(timer_due_ns(now_ns_, delay_ms) - now_ns_, std::move(task));
-}
-
-TimerId SimReactor::run_after_ns(int64_t delay_ns, Task task) {
-  return events_.add(now_ns_ + std::max(delay_ns, kMinStepNs), std::move(task));
+TimerId SimReactor::run_after(Duration delay, Task task) {
+  return events_.add(now_ + std::max(delay, kMinStep), std::move(task));
 }
 
 SimReactor::HookId SimReactor::add_hook(Task hook, const std::string& node) {
@@ -41,16 +37,16 @@ void SimReactor::run() {
 }
 
 void SimReactor::run_for(int64_t ms) {
-  const int64_t end_ns = timer_due_ns(now_ns_, ms);
-  while (!stopping_ && events_.next_due() <= end_ns) turn();
-  if (!std::exchange(stopping_, false)) now_ns_ = std::max(now_ns_, end_ns);
+  const MonoTime end_time = now_ + from_ms(ms);
+  while (!stopping_ && events_.next_due() <= end_time) turn();
+  if (!std::exchange(stopping_, false)) now_ = std::max(now_, end_time);
 }
 
 bool SimReactor::run_until(const std::function<bool()>& done, int64_t limit_ms) {
-  const int64_t end_ns = timer_due_ns(now_ns_, limit_ms);
+  const MonoTime end_time = now_ + from_ms(limit_ms);
   while (!done()) {
-    if (stopping_ || events_.next_due() > end_ns) {
-      if (!std::exchange(stopping_, false)) now_ns_ = std::max(now_ns_, end_ns);
+    if (stopping_ || events_.next_due() > end_time) {
+      if (!std::exchange(stopping_, false)) now_ = std::max(now_, end_time);
       return false;
     }
     turn();
@@ -59,16 +55,16 @@ bool SimReactor::run_until(const std::function<bool()>& done, int64_t limit_ms) 
 }
 
 void SimReactor::turn() {
-  const int64_t last_ns = events_.next_due() + turn_window_ns_;
-  while (events_.next_due() <= last_ns) {
-    now_ns_ = std::max(now_ns_, events_.next_due());
-    // Without a limit: kMinStepNs keeps what is added now out of this instant.
-    auto task = events_.take_due(now_ns_, events_.next_id());
+  const MonoTime last_at = events_.next_due() + turn_window_;
+  while (events_.next_due() <= last_at) {
+    now_ = std::max(now_, events_.next_due());
+    // Without a limit: kMinStep keeps what is added now out of this instant.
+    auto task = events_.take_due(now_, events_.next_id());
     HF_ASSERT(task.has_value());
     running_.clear();
     trace("event");
     (*task)();
-    if (turn_window_ns_ == 0) break;
+    if (turn_window_ == 0s) break;
   }
   run_hooks();
   running_.clear();
@@ -97,7 +93,7 @@ void SimReactor::fold(uint64_t word) {
 }
 
 void SimReactor::trace(std::string_view what) {
-  fold(static_cast<uint64_t>(now_ns_));
+  fold(static_cast<uint64_t>(now_.time_since_epoch() / 1ns));
   fold(what.size());
   for (; !what.empty(); what.remove_prefix(std::min(what.size(), sizeof(uint64_t)))) {
     uint64_t word = 0;
@@ -115,21 +111,23 @@ SimNodeReactor::~SimNodeReactor() {
   while (!timers_.empty()) cancel(timers_.begin()->first);
 }
 
-TimerId SimNodeReactor::run_at(int64_t due_ns, Task task) {
+TimerId SimNodeReactor::run_at(MonoTime due, Task task) {
   const TimerId id = shared_.next_timer_id();
   timers_.emplace(id, id);
-  shared_.run_after_ns(due_ns - clock_.mono_ns(),
-                       [this, id, due_ns, run = std::move(task)] { run_task(id, due_ns, run); });
+  shared_.run_after(due - clock_.mono(), [this, id, due, run = std::move(task)] mutable {
+    run_task(id, due, std::move(run));
+  });
   return id;
 }
 
 // After a freeze, a timer's event comes before the node's own clock shows its time.
-void SimNodeReactor::run_task(TimerId id, int64_t due_ns, const Task& task) {
-  const int64_t left_ns =
-      paused() ? paused_until_ns_ - clock_.shared_time() : due_ns - clock_.mono_ns();
-  if (left_ns > 0) {
+void SimNodeReactor::run_task(TimerId id, MonoTime due, Task task) {
+  const Duration time_left = paused() ? paused_until_ - clock_.shared_time() : due - clock_.mono();
+  if (time_left > 0s) {
     timers_[id] = shared_.next_timer_id();
-    shared_.run_after_ns(left_ns, [this, id, due_ns, task] { run_task(id, due_ns, task); });
+    shared_.run_after(time_left, [this, id, due, run = std::move(task)] mutable {
+      run_task(id, due, std::move(run));
+    });
     return;
   }
   timers_.erase(id);
@@ -145,22 +143,22 @@ void SimNodeReactor::cancel(TimerId timer) {
   shared_.cancel(event);
 }
 
-void SimNodeReactor::pause_for(int64_t ns) {
-  paused_until_ns_ = std::max(paused_until_ns_, clock_.shared_time() + ns);
+void SimNodeReactor::pause_for(Duration time) {
+  paused_until_ = std::max(paused_until_, clock_.shared_time() + time);
 }
 
-void SimNodeReactor::freeze_for(int64_t ns) {
-  pause_for(ns);
-  clock_.freeze_for(ns);
+void SimNodeReactor::freeze_for(Duration time) {
+  pause_for(time);
+  clock_.freeze_for(time);
 }
 
 void SimNodeReactor::add_turn_end(Task hook) {
-  const auto unless_paused = [this, run = std::move(hook)] {
+  auto unless_paused = [this, run = std::move(hook)] mutable {
     if (paused()) return;
     shared_.set_running(name_);
     run();
   };
-  hooks_.insert(shared_.add_hook(unless_paused, name_));
+  hooks_.insert(shared_.add_hook(std::move(unless_paused), name_));
 }
 
 void SimNodeReactor::run() {

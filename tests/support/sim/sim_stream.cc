@@ -10,21 +10,20 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kKnockAgainNs = 200 * kNsPerMs;
+constexpr Duration kKnockAgain = 200ms;
 
 }  // namespace
 
-int64_t SimFabric::latency_ns() {
+Duration SimFabric::latency() {
   const int64_t span_us = options.max_latency_us - options.min_latency_us;
   HF_ASSERT(span_us >= 0);
   const auto more_us = static_cast<int64_t>(random.below(static_cast<uint64_t>(span_us) + 1));
-  return (options.min_latency_us + more_us) * 1000;
+  return (options.min_latency_us + more_us) * 1us;
 }
 
-int64_t SimFabric::paused_for_ns(const std::string& host) const {
+Duration SimFabric::paused_for(const std::string& host) const {
   const auto found = paused.find(host);
-  return found == paused.end() ? 0
-                               : std::max<int64_t>(0, found->second - reactor.clock().mono_ns());
+  return found == paused.end() ? 0s : std::max(Duration(), found->second - reactor.clock().mono());
 }
 
 bool SimFabric::blocked(const std::string& from, const std::string& to) const {
@@ -57,26 +56,26 @@ void SimStream::trace(const char* what, int side, std::string_view bytes) {
 
 void SimStream::start_connect() {
   fabric_->streams.emplace(number_, weak_from_this());
-  const int64_t give_up_ns =
-      fabric_->reactor.clock().mono_ns() + fabric_->options.connect_timeout_ms * kNsPerMs;
-  fabric_->reactor.run_after_ns(
-      fabric_->latency_ns(), [self = shared_from_this(), give_up_ns] { self->knock(give_up_ns); });
+  const MonoTime give_up =
+      fabric_->reactor.clock().mono() + from_ms(fabric_->options.connect_timeout_ms);
+  fabric_->reactor.run_after(fabric_->latency(),
+                             [self = shared_from_this(), give_up] { self->knock(give_up); });
 }
 
 // The first packet reaches the other host, or is sent again until time is up.
-void SimStream::knock(int64_t give_up_ns) {
+void SimStream::knock(MonoTime give_up) {
   if (ends_[0].conn == nullptr || ends_[0].dead) return;
   const bool lost = fabric_->blocked(ends_[0].host, ends_[1].host) ||
                     fabric_->blocked(ends_[1].host, ends_[0].host);
   if (!lost) return greet();
-  if (fabric_->reactor.clock().mono_ns() >= give_up_ns) return refuse("timeout");
-  fabric_->reactor.run_after_ns(
-      kKnockAgainNs, [self = shared_from_this(), give_up_ns] { self->knock(give_up_ns); });
+  if (fabric_->reactor.clock().mono() >= give_up) return refuse("timeout");
+  fabric_->reactor.run_after(kKnockAgain,
+                             [self = shared_from_this(), give_up] { self->knock(give_up); });
 }
 
 void SimStream::greet() {
-  if (const int64_t ns = fabric_->paused_for_ns(ends_[1].host); ns > 0) {
-    fabric_->reactor.run_after_ns(ns, [self = shared_from_this()] {
+  if (const Duration pause = fabric_->paused_for(ends_[1].host); pause > 0s) {
+    fabric_->reactor.run_after(pause, [self = shared_from_this()] {
       if (self->ends_[0].conn != nullptr && !self->ends_[0].dead) self->greet();
     });
     return;
@@ -86,9 +85,9 @@ void SimStream::greet() {
   trace("accept", 0, {});
   ends_[1].connected = ends_[1].told = true;
   // Whatever the server sends travels behind its greeting.
-  const int64_t delay_ns = fabric_->latency_ns();
-  pipes_[1].last_due_ns = fabric_->reactor.clock().mono_ns() + delay_ns;
-  fabric_->reactor.run_after_ns(delay_ns, [self = shared_from_this()] { self->establish(); });
+  const Duration delay = fabric_->latency();
+  pipes_[1].last_due = fabric_->reactor.clock().mono() + delay;
+  fabric_->reactor.run_after(delay, [self = shared_from_this()] { self->establish(); });
   fabric_->reactor.set_running(ends_[1].host);
   found->second->accept(std::make_unique<SimConn>(shared_from_this(), 1));
 }
@@ -96,8 +95,7 @@ void SimStream::greet() {
 void SimStream::establish() {
   if (ends_[0].connected || ends_[0].ended) return;
   if (fabric_->blocked(ends_[1].host, ends_[0].host)) {
-    fabric_->reactor.run_after_ns(kKnockAgainNs,
-                                  [self = shared_from_this()] { self->establish(); });
+    fabric_->reactor.run_after(kKnockAgain, [self = shared_from_this()] { self->establish(); });
     return;
   }
   ends_[0].connected = true;
@@ -107,7 +105,7 @@ void SimStream::establish() {
 void SimStream::refuse(const char* why) {
   trace(why, 0, {});
   ends_[0].ended = true;
-  queue_ready(0, fabric_->latency_ns());
+  queue_ready(0, fabric_->latency());
 }
 
 // --- moving bytes ---
@@ -127,7 +125,7 @@ IoResult SimStream::read(int side, char* out, size_t capacity) {
   std::memcpy(out, pipe.arrived.data(), bytes);
   pipe.arrived.erase(0, bytes);
   pipe.used -= bytes;
-  queue_ready(1 - side, fabric_->latency_ns());  // the writer hears of the room
+  queue_ready(1 - side, fabric_->latency());  // the writer hears of the room
   return {IoResult::kDone, bytes};
 }
 
@@ -161,10 +159,10 @@ IoResult SimStream::writev(int side, std::span<const iovec> parts) {
 
 void SimStream::send(int side, Kind kind, std::string bytes) {
   Pipe& pipe = pipes_[side];
-  const int64_t due_ns = fabric_->reactor.clock().mono_ns() + fabric_->latency_ns();
-  pipe.last_due_ns = std::max(pipe.last_due_ns, due_ns);
+  const MonoTime due = fabric_->reactor.clock().mono() + fabric_->latency();
+  pipe.last_due = std::max(pipe.last_due, due);
   pipe.used += bytes.size();
-  pipe.flight.push_back({kind, pipe.last_due_ns, std::move(bytes)});
+  pipe.flight.push_back({kind, pipe.last_due, std::move(bytes)});
   queue_delivery(side);
 }
 
@@ -172,8 +170,8 @@ void SimStream::queue_delivery(int side) {
   Pipe& pipe = pipes_[side];
   if (pipe.delivery_queued || pipe.flight.empty()) return;
   pipe.delivery_queued = true;
-  fabric_->reactor.run_after_ns(pipe.flight.front().due_ns - fabric_->reactor.clock().mono_ns(),
-                                [self = shared_from_this(), side] { self->deliver(side); });
+  fabric_->reactor.run_after(pipe.flight.front().due - fabric_->reactor.clock().mono(),
+                             [self = shared_from_this(), side] { self->deliver(side); });
 }
 
 void SimStream::deliver(int side) {
@@ -255,23 +253,22 @@ bool SimStream::writable(int side) const {
   return ends_[side].want_write && useful;
 }
 
-void SimStream::queue_ready(int side, int64_t delay_ns) {
+void SimStream::queue_ready(int side, Duration delay) {
   End& me = ends_[side];
   if (me.conn == nullptr || me.dead || me.ready_queued) return;
   if (!me.connected && !me.ended) return;
   if (me.told && !readable(side) && !writable(side)) return;
   me.ready_queued = true;
-  fabric_->reactor.run_after_ns(delay_ns,
-                                [self = shared_from_this(), side] { self->run_ready(side); });
+  fabric_->reactor.run_after(delay, [self = shared_from_this(), side] { self->run_ready(side); });
 }
 
 void SimStream::run_ready(int side) {
   End& me = ends_[side];
   me.ready_queued = false;
   if (me.conn == nullptr || me.dead) return;
-  if (const int64_t ns = fabric_->paused_for_ns(me.host); ns > 0) {
+  if (const Duration pause = fabric_->paused_for(me.host); pause > 0s) {
     constexpr uint64_t kSpreadNs = 1'000'000;  // which of many is served first, nobody knows
-    queue_ready(side, ns + static_cast<int64_t>(fabric_->random.below(kSpreadNs)));
+    queue_ready(side, pause + Duration(fabric_->random.below(kSpreadNs)));
     return;
   }
   HF_ASSERT(me.handler != nullptr);
@@ -302,7 +299,7 @@ void SimStream::reset() {
   for (int side = 0; side < 2; ++side) {
     lose_tail(side, 0);
     ends_[side].ended = true;
-    queue_ready(side, fabric_->latency_ns());
+    queue_ready(side, fabric_->latency());
   }
 }
 
@@ -329,7 +326,7 @@ void SimStream::power_back(const std::string& host) {
 
 // A side that only waits learns by a keepalive probe that the other end is gone.
 void SimStream::probe_later(int side) {
-  fabric_->reactor.run_after(ends_[side].keepalive_s * 1000L, [weak = weak_from_this(), side] {
+  fabric_->reactor.run_after(ends_[side].keepalive_s * 1s, [weak = weak_from_this(), side] {
     const auto self = weak.lock();
     if (self == nullptr || std::exchange(self->ends_[side].ended, true)) return;
     self->trace("probe", side, {});

@@ -33,13 +33,13 @@ struct SimFabric {
   std::map<std::string, SimListener*> listeners = {};
   std::set<std::pair<std::string, std::string>> cuts = {};  // from, to
   std::set<std::string> silent = {};
-  std::map<std::string, int64_t> paused = {};  // until when
+  std::map<std::string, MonoTime> paused = {};  // until when
   uint64_t next_stream = 1;
   uint16_t next_port = 40000;
 
-  int64_t latency_ns();
+  Duration latency();
   // 0: it is not.
-  int64_t paused_for_ns(const std::string& host) const;
+  Duration paused_for(const std::string& host) const;
   bool blocked(const std::string& from, const std::string& to) const;
   void for_each_stream(const std::function<void(SimStream&)>& visit);
 };
@@ -69,7 +69,7 @@ class SimStream : public std::enable_shared_from_this<SimStream> {
   IoResult writev(int side, std::span<const iovec> parts);
   void close(int side);
   // To be called when what a side wants, or may have, has changed.
-  void queue_ready(int side, int64_t delay_ns = 0);
+  void queue_ready(int side, Duration delay = 0s);
 
   // The connection's first steps.
   void start_connect();
@@ -85,14 +85,14 @@ class SimStream : public std::enable_shared_from_this<SimStream> {
   enum class Kind : uint8_t { kData, kEnd, kReset };
   struct Segment {
     Kind kind;
-    int64_t due_ns;
+    MonoTime due;
     std::string bytes;
   };
   struct Pipe {
     std::deque<Segment> flight;
     std::string arrived;
     size_t used = 0;
-    int64_t last_due_ns = 0;
+    MonoTime last_due = {};
     bool delivery_queued = false;
     bool finished = false;  // the end has arrived
   };
@@ -103,7 +103,7 @@ class SimStream : public std::enable_shared_from_this<SimStream> {
   void arrive(int side, const Segment& segment);
   void arrive_at_nobody(int side, Kind kind);
   void lose_tail(int side, size_t keep);
-  void knock(int64_t give_up_ns);
+  void knock(MonoTime give_up);
   void greet();
   void refuse(const char* why);
   void probe_later(int side);

@@ -19,12 +19,12 @@ SimWriter::~SimWriter() {
 }
 
 int64_t SimWriter::delay_ms_of(uint64_t bytes) {
-  constexpr int64_t kNsPerOperation = kNsPerSecond / 3000, kNsPerByte = 8;
+  constexpr Duration kPerOperation = Duration(1s) / 3000, kPerByte = 8ns;
   if (!disk_.in_cloud_) return static_cast<int64_t>(disk_.random_.below(disk_.delays_));
-  const int64_t now_ns = reactor_.clock().mono_ns();
-  disk_.busy_until_ns_ = std::max(disk_.busy_until_ns_, now_ns) +
-                         std::max(kNsPerOperation, static_cast<int64_t>(bytes) * kNsPerByte);
-  return 1 + (disk_.busy_until_ns_ - now_ns) / kNsPerMs;
+  const MonoTime now = reactor_.clock().mono();
+  disk_.busy_until_ = std::max(disk_.busy_until_, now) +
+                      std::max(kPerOperation, static_cast<int64_t>(bytes) * kPerByte);
+  return 1 + (disk_.busy_until_ - now) / 1ms;
 }
 
 void SimWriter::write(uint64_t offset, AlignedBuffer data, Done done) {
@@ -35,22 +35,22 @@ void SimWriter::write(uint64_t offset, AlignedBuffer data, Done done) {
   write.done = std::move(done);
   int64_t delay_ms = delay_ms_of(data.span().size());
   if (disk_.speed_ > 0) {
-    const int64_t now_ns = reactor_.clock().mono_ns();
-    const auto needed_ns = static_cast<int64_t>(data.span().size() * kNsPerSecond / disk_.speed_);
-    busy_until_ns_ = std::max(busy_until_ns_, now_ns) + needed_ns;
-    delay_ms += (busy_until_ns_ - now_ns) / kNsPerMs;
+    const MonoTime now = reactor_.clock().mono();
+    const Duration needed(data.span().size() * std::nano::den / disk_.speed_);
+    busy_until_ = std::max(busy_until_, now) + needed;
+    delay_ms += (busy_until_ - now) / 1ms;
   }
-  write.timer = reactor_.run_after(delay_ms, [this, number] { complete_in_time(number); });
+  write.timer = reactor_.run_after(from_ms(delay_ms), [this, number] { complete_in_time(number); });
 }
 
 void SimWriter::complete_in_time(uint64_t number) {
-  if (reactor_.clock().mono_ns() >= disk_.stalled_until_ns_) {
+  if (reactor_.clock().mono() >= disk_.stalled_until_) {
     complete(number);
     return;
   }
-  const int64_t left_ns = disk_.stalled_until_ns_ - reactor_.clock().mono_ns();
-  writes_[number].timer =
-      reactor_.run_after(left_ns / 1'000'000 + 1, [this, number] { complete_in_time(number); });
+  const Duration time_left = disk_.stalled_until_ - reactor_.clock().mono();
+  writes_[number].timer = reactor_.run_after(from_ms(time_left / 1ms + 1),
+                                             [this, number] { complete_in_time(number); });
 }
 
 void SimWriter::complete(uint64_t number) {
@@ -68,14 +68,15 @@ void SimWriter::read(uint64_t offset, size_t size, ReadDone done) {
   read.offset = offset;
   read.data = AlignedBuffer(size);
   read.done = std::move(done);
-  read.timer = reactor_.run_after(delay, [this, number] { complete_read_in_time(number); });
+  read.timer =
+      reactor_.run_after(from_ms(delay), [this, number] { complete_read_in_time(number); });
   if (delay % 2 == 1) read.status = disk_.read(*inode_, offset, read.data.span());
 }
 
 void SimWriter::complete_read_in_time(uint64_t number) {
   Read& read = reads_.at(number);
   if (read.data.size() < disk_.held_reads_) return complete_read(number);
-  read.timer = reactor_.run_after(1, [this, number] { complete_read_in_time(number); });
+  read.timer = reactor_.run_after(1ms, [this, number] { complete_read_in_time(number); });
 }
 
 void SimWriter::complete_read(uint64_t number) {

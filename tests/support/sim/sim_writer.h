@@ -53,7 +53,7 @@ class SimWriter final : public BlockWriter {
   std::map<uint64_t, Write> writes_;  // in the order they were made
   std::map<uint64_t, Read> reads_;
   uint64_t next_ = 0;
-  int64_t busy_until_ns_ = 0;
+  MonoTime busy_until_;
 };
 
 }  // namespace holdfast

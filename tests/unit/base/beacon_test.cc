@@ -11,20 +11,18 @@
 namespace holdfast::beacon_test {
 namespace {
 
-constexpr int64_t kMs = 1'000'000;
-
 // Looks each 50 ms at a thread that is given a share of the processor, in percent.
 struct Watched {
-  BusyWatch watch{1000 * kMs};
-  int64_t now_ns = 7000 * kMs;
-  int64_t processor_ns = 900 * kMs;
+  BusyWatch watch{1000ms};
+  MonoTime now{7s};
+  Duration processor_time = 900ms;
   uint64_t turns = 5;
   uint64_t file_work = 0, long_tasks = 0;
 
   bool after_50_ms(int64_t percent) {
-    now_ns += 50 * kMs;
-    processor_ns += percent * kMs / 2;
-    return watch.look(now_ns, turns, processor_ns, file_work, long_tasks);
+    now += 50ms;
+    processor_time += from_ms(percent) / 2;
+    return watch.look(now, turns, processor_time, file_work, long_tasks);
   }
 };
 
@@ -74,7 +72,7 @@ TEST_CASE("beacon: the limit counts anew for a long task within the same turn") 
 }
 
 TEST_CASE("beacon: a thread may wait for its device during the first 1.5 s of file work") {
-  Watched thread{BusyWatch(15'000 * kMs)};
+  Watched thread{BusyWatch(15000ms)};
   ++thread.turns;
   CHECK_FALSE(thread.after_50_ms(0));
   for (const uint64_t work : {1, 2}) {

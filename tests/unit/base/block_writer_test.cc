@@ -118,8 +118,8 @@ TEST_CASE_TEMPLATE("block writer: a long write goes in pieces, and drain waits f
                        doctest::test_suite("slow"),
                    F, UringFixture, ThreadFixture, SimFixture) {
   F f;
-  int64_t written_ns = 0;
-  TimedWriter writer(open_new(f, 10), f.world.reactor.clock(), &written_ns, 3);
+  BootTime written_at = {};
+  TimedWriter writer(open_new(f, 10), f.world.reactor.clock(), &written_at, 3);
   int done = 0;
   writer.write(0, filled(8, 'x'), [&](const Status& status) { done += status.ok() ? 1 : 0; });
   writer.drain();

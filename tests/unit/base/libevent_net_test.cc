@@ -208,10 +208,10 @@ TEST_CASE("libevent net: out of descriptors, clients wait and are served later" 
   world.run_for(250);
   CHECK(client->connected);  // by the kernel's backlog
   CHECK(server.ends.empty());
-  const int64_t pauses_ns = world.reactor.clock().mono_ns();
+  const MonoTime paused_at = world.reactor.clock().mono();
   REQUIRE(::setrlimit(RLIMIT_NOFILE, &before) == 0);
   REQUIRE(world.run_until([&] { return client->received == "patience"; }));
-  CHECK(world.reactor.clock().mono_ns() - pauses_ns < 1'000'000'000);
+  CHECK(world.reactor.clock().mono() - paused_at < 1s);
   CHECK(configure_log({}).ok());
   std::ifstream log(directory.file("log"));
   std::string line;

@@ -46,7 +46,7 @@ TEST_CASE("names: a silent name server holds up nobody, and the last address goe
   CHECK(names.find(name, note).empty());
   CHECK(names.find(name, note).empty());
   bool turned = false;
-  world.reactor.run_after(10, [&] { turned = true; });
+  world.reactor.run_after(10ms, [&] { turned = true; });
   REQUIRE(world.run_until([&] { return turned; }));
   CHECK(found.empty());
   server->set("127.0.0.1");

@@ -27,10 +27,10 @@ TEST_CASE_TEMPLATE("reactor: timers run in the order of their times, equals as a
                    RealWorld, PollingWorld, SimWorld) {
   World world;
   std::string order;
-  world.reactor.run_after(20, [&] { order += 'c'; });
-  world.reactor.run_after(5, [&] { order += 'a'; });
-  world.reactor.run_after(20, [&] { order += 'd'; });
-  world.reactor.run_after(10, [&] { order += 'b'; });
+  world.reactor.run_after(20ms, [&] { order += 'c'; });
+  world.reactor.run_after(5ms, [&] { order += 'a'; });
+  world.reactor.run_after(20ms, [&] { order += 'd'; });
+  world.reactor.run_after(10ms, [&] { order += 'b'; });
   CHECK(order.empty());
   CHECK(world.run_until([&] { return order.size() == 4; }));
   CHECK(order == "abcd");
@@ -41,10 +41,10 @@ TEST_CASE_TEMPLATE("reactor: a timer never runs early, nor inside run_after", Wo
   World world;
   int ran = 0;
   for (const int64_t delay_ms : {0, 1, 2, 3, 5, 8, 13}) {
-    const int64_t due_ns = world.reactor.clock().mono_ns() + delay_ms * 1'000'000;
-    world.reactor.run_after(delay_ms, [&world, &ran, due_ns] {
+    const MonoTime due = world.reactor.clock().mono() + from_ms(delay_ms);
+    world.reactor.run_after(from_ms(delay_ms), [&world, &ran, due] {
       ++ran;
-      CHECK(world.reactor.clock().mono_ns() >= due_ns);
+      CHECK(world.reactor.clock().mono() >= due);
     });
     CHECK(ran == 0);
   }
@@ -56,15 +56,15 @@ TEST_CASE_TEMPLATE("reactor: cancel", World, RealWorld, PollingWorld, SimWorld) 
   bool wrong = false;
   bool done = false;
   TimerId second = 0;
-  world.reactor.run_after(3, [&] { world.reactor.cancel(second); });
-  const TimerId first = world.reactor.run_after(5, [&] { wrong = true; });
-  second = world.reactor.run_after(6, [&] { wrong = true; });
+  world.reactor.run_after(3ms, [&] { world.reactor.cancel(second); });
+  const TimerId first = world.reactor.run_after(5ms, [&] { wrong = true; });
+  second = world.reactor.run_after(6ms, [&] { wrong = true; });
   CHECK(first != 0);
   CHECK(first != second);
   world.reactor.cancel(first);
   world.reactor.cancel(first);
   world.reactor.cancel(0);
-  const TimerId last = world.reactor.run_after(15, [&] { done = true; });
+  const TimerId last = world.reactor.run_after(15ms, [&] { done = true; });
   CHECK(world.run_until([&] { return done; }));
   world.reactor.cancel(last);
   CHECK(!wrong);
@@ -80,8 +80,8 @@ TEST_CASE_TEMPLATE("reactor: hooks end every turn, in the order they were added"
   world.reactor.add_turn_end([&] {
     if (!order.empty() && order.back() == '1') order += '2';
   });
-  world.reactor.run_after(1, [&] { order += 't'; });
-  world.reactor.run_after(8, [&] { order += 't'; });
+  world.reactor.run_after(1ms, [&] { order += 't'; });
+  world.reactor.run_after(8ms, [&] { order += 't'; });
   CHECK(world.run_until([&] { return order.size() >= 6; }));
   CHECK(order == "t12t12");
 }
@@ -108,12 +108,12 @@ TEST_CASE_TEMPLATE("reactor: stop lets the turn end with its hooks", World, Real
   int hooks = 0;
   int tasks = 0;
   world.reactor.add_turn_end([&] { ++hooks; });
-  world.reactor.run_after(1, [&] {
+  world.reactor.run_after(1ms, [&] {
     ++tasks;
     hooks = 0;
     world.reactor.stop();
   });
-  world.reactor.run_after(30, [&] { ++tasks; });
+  world.reactor.run_after(30ms, [&] { ++tasks; });
   world.reactor.run();
   CHECK(hooks == 1);
   CHECK(tasks == 1);
@@ -127,7 +127,7 @@ TEST_CASE_TEMPLATE("reactor: tasks that add tasks do not keep a turn from ending
   std::function<void()> again = [&] {
     ++rounds;
     world.reactor.post(again);
-    world.reactor.run_after(0, [] {});
+    world.reactor.run_after(0s, [] {});
   };
   world.reactor.post(again);
   CHECK(world.run_until([&] { return rounds == 50; }));
@@ -143,8 +143,8 @@ TEST_CASE_TEMPLATE("reactor: only an event can ask for a task after the events",
     CHECK_FALSE(ask());
     if (!order.empty() && order.back() != '|') order += '|';
   });
-  world.reactor.run_after(0, [&] { order += ask() ? 'a' : '-'; });
-  world.reactor.run_after(0, [&] { order += 'b'; });
+  world.reactor.run_after(0s, [&] { order += ask() ? 'a' : '-'; });
+  world.reactor.run_after(0s, [&] { order += 'b'; });
   CHECK(world.run_until([&] { return order.ends_with('|'); }));
   CHECK(order == "abc|");
 }
@@ -179,21 +179,21 @@ TEST_CASE("reactor: tasks posted by other threads all run, each thread's in orde
 TEST_CASE("reactor: a task from another thread wakes a reactor that waits") {
   RealWorld world;
   bool ran = false;
-  const int64_t start_ns = world.reactor.clock().mono_ns();
+  const MonoTime start_time = world.reactor.clock().mono();
   std::thread other([&] {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     world.reactor.post([&] { ran = true; });
   });
   CHECK(world.run_until([&] { return ran; }, 5000));
   other.join();
-  CHECK(world.reactor.clock().mono_ns() - start_ns < 2'000'000'000);
+  CHECK(world.reactor.clock().mono() - start_time < 2s);
 }
 
 TEST_CASE("reactor: signals arrive in the loop, each time") {
   RealWorld world;
   int hangups = 0;
   world.reactor.add_signal(SIGUSR2, [&] { ++hangups; });
-  world.reactor.run_after(1, [] { ::raise(SIGUSR2); });
+  world.reactor.run_after(1ms, [] { ::raise(SIGUSR2); });
   CHECK(world.run_until([&] { return hangups == 1; }));
   ::raise(SIGUSR2);
   CHECK(hangups == 1);
@@ -222,7 +222,7 @@ TEST_CASE("reactor: an unfired task dies with the reactor, unrun") {
   {
     RealWorld world;
     world.reactor.post([token, &ran] { ran = true; });
-    world.reactor.run_after(1000, [token, &ran] { ran = true; });
+    world.reactor.run_after(1s, [token, &ran] { ran = true; });
     CHECK(token.use_count() == 3);
   }
   CHECK(token.use_count() == 1);
@@ -231,25 +231,25 @@ TEST_CASE("reactor: an unfired task dies with the reactor, unrun") {
 
 TEST_CASE("sim reactor: run ends when nothing is left, and time is what the events say") {
   SimReactor reactor;
-  const int64_t start_ns = reactor.clock().mono_ns();
-  reactor.run_after(60'000, [] {});
+  const MonoTime start_time = reactor.clock().mono();
+  reactor.run_after(60s, [] {});
   reactor.run();
-  CHECK(reactor.clock().mono_ns() - start_ns == 60'000'000'000);
+  CHECK(reactor.clock().mono() - start_time == 60s);
   CHECK(!reactor.run_until([] { return false; }, 100));
-  CHECK(reactor.clock().mono_ns() - start_ns == 60'100'000'000);
+  CHECK(reactor.clock().mono() - start_time == 60100ms);
 }
 
 TEST_CASE("sim reactor: a turn window lets near events share one turn") {
-  for (const int64_t window_ns : {0, 50'000}) {
+  for (const Duration window : {0us, 50us}) {
     SimReactor reactor;
-    reactor.set_turn_window(window_ns);
+    reactor.set_turn_window(window);
     std::string order;
     reactor.add_turn_end([&] { order += '|'; });
-    reactor.run_after_ns(10'000, [&] { order += 'a'; });
-    reactor.run_after_ns(40'000, [&] { order += 'b'; });
-    reactor.run_after_ns(90'000, [&] { order += 'c'; });
+    reactor.run_after(10us, [&] { order += 'a'; });
+    reactor.run_after(40us, [&] { order += 'b'; });
+    reactor.run_after(90us, [&] { order += 'c'; });
     reactor.run();
-    CHECK(order == (window_ns == 0 ? "a|b|c|" : "ab|c|"));
+    CHECK(order == (window == 0s ? "a|b|c|" : "ab|c|"));
   }
 }
 
@@ -259,16 +259,16 @@ TEST_CASE("sim reactor: a node's share takes all of its tasks along") {
   int hooks = 0;
   auto node = std::make_unique<SimNodeReactor>(reactor);
   node->add_turn_end([&] { ++hooks; });
-  node->run_after(1, [&] { ++ran; });
-  const TimerId cancelled = node->run_after(2, [&] { ran += 100; });
+  node->run_after(1ms, [&] { ++ran; });
+  const TimerId cancelled = node->run_after(2ms, [&] { ran += 100; });
   node->cancel(cancelled);
-  node->run_after(10, [&] { ran += 1000; });
+  node->run_after(10ms, [&] { ran += 1000; });
   node->post([&] { ++ran; });
   reactor.run_for(5);
   CHECK(ran == 2);
   CHECK(hooks == 2);
   node.reset();
-  reactor.run_after(20, [] {});
+  reactor.run_after(20ms, [] {});
   reactor.run_for(50);
   CHECK(ran == 2);
   CHECK(hooks == 2);
@@ -280,11 +280,11 @@ TEST_CASE("sim reactor: a node that stands still does what was due when it goes 
   std::string order;
   int hooks = 0;
   node.add_turn_end([&] { ++hooks; });
-  node.run_after(10, [&] { order += 'a'; });
-  const TimerId cancelled = node.run_after(15, [&] { order += 'x'; });
-  node.run_after(20, [&] { order += 'b' + reactor.running(); });
-  node.pause_for(50'000'000);
-  reactor.run_after(30, [&] { node.cancel(cancelled); });
+  node.run_after(10ms, [&] { order += 'a'; });
+  const TimerId cancelled = node.run_after(15ms, [&] { order += 'x'; });
+  node.run_after(20ms, [&] { order += 'b' + reactor.running(); });
+  node.pause_for(50ms);
+  reactor.run_after(30ms, [&] { node.cancel(cancelled); });
   reactor.run_for(49);
   CHECK(order.empty());
   CHECK(hooks == 0);
@@ -299,10 +299,10 @@ TEST_CASE("sim reactor: a node sleeps through the turns of others") {
   std::string ends;
   first.add_turn_end([&] { ends += '1'; });
   second.add_turn_end([&] { ends += '2'; });
-  first.run_after(1, [] {});
-  reactor.run_after(2, [] {});
-  reactor.run_after(3, [&] { reactor.set_running("n2"); });  // as a socket's event does
-  second.run_after(4, [] {});
+  first.run_after(1ms, [] {});
+  reactor.run_after(2ms, [] {});
+  reactor.run_after(3ms, [&] { reactor.set_running("n2"); });  // as a socket's event does
+  second.run_after(4ms, [] {});
   reactor.run();
   CHECK(ends == "122");
 }
@@ -312,8 +312,8 @@ TEST_CASE("sim reactor: a boot clock drifts, the others do not") {
   SimNodeReactor node(reactor);
   node.clock().drift(500);
   reactor.run_for(10'000);
-  CHECK(node.clock().mono_ns() == reactor.clock().mono_ns());
-  CHECK(node.clock().boot_ns() - node.clock().mono_ns() == 5'000'000);
+  CHECK(node.clock().mono() == reactor.clock().mono());
+  CHECK(node.clock().boot().time_since_epoch() - node.clock().mono().time_since_epoch() == 5ms);
 }
 
 TEST_CASE("sim reactor: a hook may remove itself and its node") {
@@ -331,7 +331,7 @@ TEST_CASE("sim reactor: a hook may remove itself and its node") {
 TEST_CASE("sim reactor: the trace hash tells runs apart") {
   const auto hash_of = [](int64_t delay_ms, std::string_view note) {
     SimReactor reactor;
-    reactor.run_after(delay_ms, [&] { reactor.trace(note); });
+    reactor.run_after(from_ms(delay_ms), [&] { reactor.trace(note); });
     reactor.run();
     return reactor.trace_hash();
   };

@@ -61,7 +61,7 @@ struct Threaded : World {
         if (i < server.ends.size()) server.ends[i]->conn->want_read(!chance.one_in(4));
         done = done && client.received.size() == size;
       }
-      this->reactor.run_after(1, [] {});  // simulated time would end while nobody reads
+      this->reactor.run_after(1ms, [] {});  // simulated time would end while nobody reads
       return done;
     };
     REQUIRE(this->run_until(all_done, 120'000));
@@ -272,8 +272,8 @@ TEST_CASE("threads: auto follows the load of real reactors" * doctest::test_suit
   CHECK(world.run_until(
       [&] {
         world.reactor.post([&] {
-          const int64_t until_ns = world.reactor.clock().mono_ns() + 20'000'000;
-          while (world.reactor.clock().mono_ns() < until_ns) continue;
+          const MonoTime until = world.reactor.clock().mono() + 20ms;
+          while (world.reactor.clock().mono() < until) continue;
         });
         ping();
         return threaded.threads_in_use() > 0;

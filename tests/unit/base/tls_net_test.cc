@@ -441,12 +441,12 @@ TEST_CASE("tls: handshakes take a part of a turn, and nodes go first") {
   HandshakeTurns turns(world.reactor);
   std::string order;
   CHECK(turns.free());
-  turns.used(3'000'000);
+  turns.used(3ms);
   CHECK(!turns.free());
   const auto shake = [&](char name) {
     return [&, name] {
       order += name;
-      turns.used(1'500'000);
+      turns.used(1500us);
     };
   };
   for (const char client : {'a', 'b', 'c'}) turns.wait(shake(client), false);
@@ -475,7 +475,7 @@ TEST_CASE("tls: a handshake goes on if its turn came while the owner did not rea
 
   // This read takes the client's greeting from the socket, but the turn has no time left for it.
   REQUIRE(world.shared.turns.free());
-  world.shared.turns.used(kNsPerSecond);
+  world.shared.turns.used(1s);
   end->on_readable();
   world.run_for(20);
 

@@ -13,6 +13,8 @@
 namespace holdfast {
 namespace {
 
+MonoTime at(int second) { return MonoTime(second * 1s); }
+
 RespValue info_text(const char* text) { return {'$', text, 0, {}}; }
 RespValue info_array(std::vector<RespValue> elements) { return {'*', {}, 0, std::move(elements)}; }
 RespValue info_texts(std::initializer_list<const char*> texts) {
@@ -48,12 +50,12 @@ TEST_CASE("import: a large key is replayed until a change needs a copy") {
   const Backlog::Step push{.words = {"rpush", "list", "x"}};
   Backlog backlog;
   backlog.loaded(key, true);
-  backlog.add(key, push, 0, 1);
-  CHECK(backlog.take(10, 2).replays.at(0).at("list").size() == 1);
-  backlog.add(key, push, 0, 3);
-  backlog.add(key, 4);
-  backlog.add(key, push, 0, 5);
-  const Backlog::Work work = backlog.take(10, 6);
+  backlog.add(key, push, 0, at(1));
+  CHECK(backlog.take(10, at(2)).replays.at(0).at("list").size() == 1);
+  backlog.add(key, push, 0, at(3));
+  backlog.add(key, at(4));
+  backlog.add(key, push, 0, at(5));
+  const Backlog::Work work = backlog.take(10, at(6));
   CHECK(work.replays.empty());
   CHECK(work.copies.at(0) == std::vector<std::string>{"list"});
 }
@@ -62,12 +64,12 @@ TEST_CASE("import: only the commands that a copy is sure to lack are replayed") 
   const DbKey key{0, "list"};
   const auto after_command_at = [&key](uint64_t offset) {
     Backlog backlog;
-    backlog.add(key, 1);
+    backlog.add(key, at(1));
     backlog.forget(key);
     backlog.copied(key, {.primary = 0, .first = 100, .last = 200});
     backlog.reached(1, 500);
-    backlog.add(key, {.words = {"lpop", "list"}}, offset, 2);
-    const Backlog::Work work = backlog.take(10, 3);
+    backlog.add(key, {.words = {"lpop", "list"}}, offset, at(2));
+    const Backlog::Work work = backlog.take(10, at(3));
     if (!work.copies.empty()) return std::string("copied");
     return std::string(work.replays.at(0).at("list").empty() ? "dropped" : "replayed");
   };
@@ -81,21 +83,21 @@ TEST_CASE("import: a key that changes while its pieces are copied is not in step
   const DbKey key{0, "list"};
   const Backlog::Step pop{.words = {"lpop", "list"}};
   Backlog backlog;
-  backlog.add(key, pop, 50, 1);
+  backlog.add(key, pop, 50, at(1));
   backlog.copied(key, {.last = 100});
-  backlog.add(key, pop, 150, 2);
-  CHECK(backlog.take(10, 3).replays.empty());
+  backlog.add(key, pop, 150, at(2));
+  CHECK(backlog.take(10, at(3)).replays.empty());
 }
 
 TEST_CASE("import: a key that rests counts as lag, and is copied afterwards") {
   const DbKey key{1, "list"};
   Backlog backlog;
-  backlog.rest(key, 100);
-  backlog.add(key, 10);
-  CHECK(backlog.take(10, 20).copies.empty());
-  CHECK(backlog.oldest_ns() == 10);
-  CHECK(backlog.take(10, 100).copies.at(1).size() == 1);
-  CHECK(!backlog.oldest_ns());
+  backlog.rest(key, at(100));
+  backlog.add(key, at(10));
+  CHECK(backlog.take(10, at(20)).copies.empty());
+  CHECK(backlog.oldest_at() == at(10));
+  CHECK(backlog.take(10, at(100)).copies.at(1).size() == 1);
+  CHECK(!backlog.oldest_at());
 }
 
 TEST_CASE("import: a ledger that is loaded has the names that the saved one had") {

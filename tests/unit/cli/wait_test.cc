@@ -17,7 +17,7 @@ struct Waiter {
   Waiter(const Waiter&) = delete;
   Waiter& operator=(const Waiter&) = delete;
 
-  Status at(int second, const Status& outcome) { return wait.note(outcome, second * kNsPerSecond); }
+  Status at(int second, const Status& outcome) { return wait.note(outcome, MonoTime(second * 1s)); }
   std::string said() {
     std::fflush(output);
     return text.data();
@@ -56,11 +56,11 @@ TEST_CASE("wait: the deadline counts from the last progress") {
 
 TEST_CASE("wait: an attempt that hangs counts from its start, or from its last progress") {
   Waiter hangs(10);
-  hangs.wait.begin_attempt(0);
+  hangs.wait.begin_attempt({});
   CHECK(hangs.at(30, away()).message() == "gave up waiting for it after 30 s: away");
   Waiter works(10);
-  works.wait.begin_attempt(0);
-  works.wait.extend(25 * kNsPerSecond);
+  works.wait.begin_attempt({});
+  works.wait.extend(MonoTime(25s));
   CHECK(works.at(30, away()).ok());
   CHECK(!works.at(35, away()).ok());
 }

@@ -13,7 +13,6 @@ namespace holdfast::balancer_test {
 
 namespace {
 
-constexpr int64_t kSecond = 1'000'000'000;
 constexpr uint64_t kMb = 1 << 20;
 constexpr SlotId kRun = 64;  // Slots are weighed in runs of so many, but for heavy ones.
 
@@ -63,7 +62,7 @@ struct Cluster {
       for (SlotWeight& part : weights.parts) {
         part.commands = part.commands * (97 + random.below(7)) / 100;
       }
-      balancer.report(map, shard.primary(), {{weights}}, now_ns);
+      balancer.report(map, shard.primary(), {{weights}}, now);
     }
   }
   void give(const Goal& goal) {
@@ -76,9 +75,9 @@ struct Cluster {
   size_t run(int seconds) {
     size_t changes = 0;
     for (; seconds > 0; --seconds) {
-      now_ns += kSecond;
+      now += 1s;
       report();
-      if (const auto order = balancer.look(map, now_ns)) {
+      if (const auto order = balancer.look(map, now)) {
         Places places;
         for (const NodeRecord& node : map.nodes) places.nodes.push_back({node.id, 1});
         std::string why;
@@ -114,7 +113,7 @@ struct Cluster {
   std::map<SlotId, Weight> heavy;
   Weight usual;  // of each other slot
   bool loaded = true, measured = true;
-  int64_t now_ns = 0;
+  BootTime now = {};
 };
 
 }  // namespace
@@ -124,13 +123,13 @@ TEST_CASE("balancer: eight large slots of one shard are dealt out, and only they
   for (SlotId slot = 100; slot <= 800; slot += 100) cluster.heavy[slot] = {3 * kMb, 0};
   cluster.measured = false;
   CHECK(cluster.run(10) == 0);
-  CHECK(cluster.balancer.plan(cluster.map, cluster.now_ns).at(0).kind == BalanceStep::kWait);
+  CHECK(cluster.balancer.plan(cluster.map, cluster.now).at(0).kind == BalanceStep::kWait);
   cluster.measured = true;
   CHECK(cluster.run(3) == 5);
   CHECK(cluster.peak(&SlotWeight::bytes) == doctest::Approx(1.125));
   CHECK(!cluster.balancer.wish().by_count);
   CHECK(cluster.run(60) == 0);
-  CHECK(cluster.balancer.plan(cluster.map, cluster.now_ns).empty());
+  CHECK(cluster.balancer.plan(cluster.map, cluster.now).empty());
 }
 
 TEST_CASE("balancer: busy slots change places with idle ones, once their load has lasted") {

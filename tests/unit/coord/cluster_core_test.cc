@@ -66,7 +66,7 @@ TEST_CASE("cluster core: a primary that is silent is replaced within a second, o
 
 TEST_CASE("cluster core: for how long a primary may be silent is an operator's choice") {
   ClusterCore::Options options;
-  options.suspect_ns = 5000 * kMs;
+  options.suspect_after = 5000ms;
   World world = placed(1, 3, options);
   const NodeId slow = world.primary(1);
   world.nodes[slow].up = false;
@@ -109,7 +109,7 @@ TEST_CASE("cluster core: a coordinator that slept lets a node report before it s
   World world = placed(1, 3);
   const NodeId first = world.primary(1);
   world.core.link_lost(first, world.now);
-  world.now += 3010 * kMs;
+  world.now += 3010ms;
   for (const auto& [id, node] : world.nodes) {
     if (id != first) world.report(node);
   }
@@ -172,7 +172,7 @@ TEST_CASE("cluster core: it says what does not go on, and why") {
 
 TEST_CASE("cluster core: a new primary is not judged by a report from before its view") {
   ClusterCore::Options options;
-  options.suspect_ns = 5000 * kMs;
+  options.suspect_after = 5000ms;
   World world(options);
   for (const NodeId id : {11U, 12U, 13U}) world.add(id);
   world.lead();
@@ -184,7 +184,7 @@ TEST_CASE("cluster core: a new primary is not judged by a report from before its
 
 TEST_CASE("cluster core: a new primary is not judged before it could tell that it leads") {
   ClusterCore::Options options;
-  options.suspect_ns = 5000 * kMs;
+  options.suspect_after = 5000ms;
   World world(options);
   for (const NodeId id : {11U, 12U, 13U}) world.add(id);
   world.lead();
@@ -204,9 +204,9 @@ TEST_CASE("cluster core: a new primary is not judged before it could tell that i
     world.run(400);
     for (int i = 0; i < 2; ++i) world.report(as_candidate);
   }
-  SUBCASE("the coordinator slept, and has no newer report") { world.now += 400 * kMs; }
+  SUBCASE("the coordinator slept, and has no newer report") { world.now += 400ms; }
   SUBCASE("the coordinator slept before the activation left, and finds many reports") {
-    world.now += 400 * kMs;
+    world.now += 400ms;
     for (int i = 0; i < 8; ++i) world.report(as_candidate);
   }
   world.run(20);

@@ -469,7 +469,7 @@ TEST_CASE("cluster moves: a large cluster comes to rest, and costs its coordinat
 
   const auto start = std::chrono::steady_clock::now();
   for (int64_t ms = 0; ms < 1000; ms += 10) {  // as long as it takes to do what a second asks for
-    world.now += 10 * kMs;
+    world.now += 10ms;
     for (const auto& [id, node] : world.nodes) {
       if (ms % 50 == 0) world.report(node);
     }

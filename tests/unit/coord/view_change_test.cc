@@ -9,7 +9,6 @@ namespace holdfast::view_change_test {
 
 namespace {
 
-constexpr int64_t kMs = 1'000'000;
 const Member kA{1, 1}, kB{2, 2}, kC{3, 3};
 
 struct Change {
@@ -33,8 +32,8 @@ struct Change {
     const FenceOk ok{last, 0, trusted, lease_left_us};
     change.receive({0, epoch, from, kCoordinatorMember, ok}, now, &actions);
   }
-  void tick(int64_t ns, bool candidate_alive = false) {
-    now += ns;
+  void tick(Duration time, bool candidate_alive = false) {
+    now += time;
     actions.clear();
     change.tick(now, &actions, candidate_alive);
   }
@@ -49,11 +48,11 @@ struct Change {
   // How long it waits before it tries again.
   int64_t patience_ms(bool candidate_alive) {
     int64_t waited = 0;
-    for (; !deciding(); waited += 500) tick(500 * kMs, candidate_alive);
+    for (; !deciding(); waited += 500) tick(500ms, candidate_alive);
     return waited;
   }
 
-  int64_t now = 0;
+  BootTime now;
   ViewChange change;
   ViewChange::Actions actions;
 };
@@ -88,7 +87,7 @@ TEST_CASE("view change: in order, the last primary is fenced first, and nobody w
   CHECK(std::get<Send>(c.actions[0]).message.to == kA);
   c.actions.clear();
   SUBCASE("it answers") { c.testify(kA, {4, 7, 1}); }
-  SUBCASE("it does not") { c.tick(551 * kMs); }
+  SUBCASE("it does not") { c.tick(551ms); }
   const auto fences = std::ranges::count_if(c.actions, [](const ViewChange::Action& action) {
     return std::holds_alternative<Send>(action) && std::get<Send>(action).message.to != kA;
   });
@@ -103,7 +102,7 @@ TEST_CASE("view change: in order, who answers before the last primary ends the w
   Change c;
   c.change.begin({kA, kB, kC}, 2, kB, c.now, &c.actions, true);
   c.decide();
-  c.tick(551 * kMs);
+  c.tick(551ms);
   c.actions.clear();
   c.testify(kC, {4, 7, 1});
   const auto fenced = [&c](const Member& member) {
@@ -164,7 +163,7 @@ TEST_CASE("view change: the preferred one's word is waited for, but not long") {
     CHECK(c.candidate() == kC);
   }
   SUBCASE("it does not") {
-    c.tick(31 * kMs);
+    c.tick(31ms);
     c.decide();
     CHECK(c.candidate() == kA);
   }
@@ -193,9 +192,9 @@ TEST_CASE("view change: it waits for the leases that were granted to older prima
   c.decide();
   c.change.receive({0, 5, c.candidate(), kCoordinatorMember, Ready{}}, c.now, &c.actions);
   CHECK_FALSE(c.deciding());
-  c.tick(150 * kMs);
+  c.tick(150ms);
   CHECK_FALSE(c.deciding());  // clocks drift
-  c.tick(kMs);
+  c.tick(1ms);
   CHECK(c.deciding());
 }
 
@@ -222,7 +221,7 @@ TEST_CASE("view change: evidence stays that of the last active view, however man
   c.testify(kB, {4, 7, 1});
   c.testify(kC, {4, 7, 1});
   c.decide();
-  c.tick(1100 * kMs);  // the candidate is not ready
+  c.tick(1100ms);  // the candidate is not ready
   c.decide();
   CHECK(c.change.record().allocated == 6);
   CHECK(c.change.record().active.epoch == 4);
@@ -240,7 +239,7 @@ TEST_CASE("view change: after a candidate that did not get ready another one is 
   c.testify(kC, {4, 7, 1});
   c.decide();
   CHECK(c.candidate() == kB);
-  c.tick(1100 * kMs);
+  c.tick(1100ms);
   c.decide();
   c.testify(kB, {4, 7, 1});
   c.testify(kC, {4, 7, 1});
@@ -277,12 +276,12 @@ TEST_CASE("view change: each try may take twice as long; a newer wish does not w
   Change c;
   c.begin();
   c.decide();
-  c.tick(1100 * kMs);
+  c.tick(1100ms);
   c.decide();
-  c.tick(1100 * kMs);
+  c.tick(1100ms);
   CHECK_FALSE(c.deciding());
   c.change.begin({kA, kB, {3, 30}}, 2, kA, c.now, &c.actions);
-  c.tick(kMs);
+  c.tick(1ms);
   c.decide();
   c.testify(kA, {4, 7, 1});
   c.testify(kB, {4, 7, 1});
@@ -295,9 +294,9 @@ TEST_CASE("view change: after a restart what was forming is left, with its numbe
   record.forming = {6, ViewPhase::kForming, kB, {kA, kB, kC}, 2};
   ViewChange change({}, record);
   ViewChange::Actions actions;
-  change.receive({0, 6, kB, kCoordinatorMember, Ready{}}, 0, &actions);
+  change.receive({0, 6, kB, kCoordinatorMember, Ready{}}, {}, &actions);
   CHECK(actions.empty());
-  change.begin({kA, kB, kC}, 2, kA, 0, &actions);
+  change.begin({kA, kB, kC}, 2, kA, {}, &actions);
   CHECK(std::get<ViewChange::Decide>(actions.back()).record.allocated == 7);
 }
 

@@ -136,7 +136,7 @@ TEST_CASE("disk carry: what the shard does while its log is carried is not undon
       Store store(disk);
       get_stuck(store);
       REQUIRE(store.write_blocks(kRingBlocks / 4));
-      store.reactor.run_after(moment / 3, [&] {
+      store.reactor.run_after(from_ms(moment / 3), [&] {
         if (moment % 3 == 1) {
           store.engine.truncate_suffix(kStuck, 4, kAny);
           store.engine.append(kStuck, make_group(5, last = 5, "other"), kAny);

@@ -98,10 +98,10 @@ TEST_CASE("wal: the writes of few clients share a flush, whenever they began") {
     ++last;
     wal.append({WalRecordType::kGroup, 1, last, last, std::make_shared<const std::string>("x"),
                 [&](const Status& status, const WalPlace&) {
-                  if (status.ok()) reactor.run_after_us(20, write);
+                  if (status.ok()) reactor.run_after(20us, write);
                 }});
   };
-  for (int client = 0; client < kClients; ++client) reactor.run_after(client, write);
+  for (int client = 0; client < kClients; ++client) reactor.run_after(from_ms(client), write);
   reactor.run_for(1000);
   CHECK(last > 100);
   CHECK(wal.stats().flushes < last / kClients + 20);

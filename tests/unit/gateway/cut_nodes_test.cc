@@ -12,7 +12,7 @@ TEST_CASE("cut nodes: a silent node is given up when a new connection does not r
   FakeNode node{sim, 7001, [](const std::vector<std::string>&) { return std::string(); }};
   const Options options;
   BackendContext context(sim.reactor, sim.net, options);
-  context.silence_ns = 1'000'000'000;
+  context.silence = 1s;
   context.on_trouble = [](const std::string&) {};
   context.on_relief = [](const std::vector<uint64_t>&) {};
   sim.reactor.add_turn_end([&context] {
@@ -23,12 +23,12 @@ TEST_CASE("cut nodes: a silent node is given up when a new connection does not r
   const auto look_for = [&](int64_t ms) {
     for (int64_t passed = 0; passed < ms; passed += 100) {
       sim.run_for(100);
-      const int64_t now_ns = sim.reactor.clock().mono_ns();
+      const MonoTime now = sim.reactor.clock().mono();
       for (Backend* each :
            std::vector<Backend*>(context.backends.begin(), context.backends.end())) {
-        each->check(now_ns);
+        each->check(now);
       }
-      cut.look(now_ns);
+      cut.look(now);
     }
   };
   backend.send(*context.calls.take(), encoded({"KEYS", "*"}), false);
@@ -40,7 +40,7 @@ TEST_CASE("cut nodes: a silent node is given up when a new connection does not r
   }
   CHECK(backend.connected());
   node.gone = true;
-  backend.is_busy(sim.reactor.clock().mono_ns());
+  backend.is_busy(sim.reactor.clock().mono());
   look_for(900);
   CHECK(backend.connected());
   look_for(3000);

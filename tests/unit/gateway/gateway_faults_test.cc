@@ -260,8 +260,8 @@ TEST_CASE("gateway: its own pauses do not count against a node that it connects 
   client.send(encoded({"SET", "k", "v"}));
   // The gateway runs for less than a round trip at a time.
   for (int i = 0; i < 40 && client.received.size() < 5; ++i) {
-    reactor.pause_for(kPauseMs * kNsPerMs);
-    sim.net.pause("127.0.0.1", kPauseMs * kNsPerMs);
+    reactor.pause_for(from_ms(kPauseMs));
+    sim.net.pause("127.0.0.1", from_ms(kPauseMs));
     sim.run_for(kPauseMs + 10);
   }
   CHECK(client.received == "+OK\r\n");

@@ -508,7 +508,7 @@ TEST_CASE("gateway: what has held a primary is not sent to the next, but its nei
   heavy->send("MULTI\r\nSORT k\r\nEXEC\r\nGET k\r\n");
   w.sim.run_for(5);
   quick->send("INCR n\r\n");
-  w.sim.reactor.run_after(1000, [&late] { late->send("LRANGE l 0 -1\r\n"); });
+  w.sim.reactor.run_after(1s, [&late] { late->send("LRANGE l 0 -1\r\n"); });
   CHECK(w.run() == 1);
   CHECK(heavy->received.starts_with("+OK\r\n+QUEUED\r\n-UNKNOWN " + kBlamed));
   CHECK(heavy->received.ends_with("carried out or not\r\n+GET\r\n"));

@@ -38,18 +38,18 @@ TEST_CASE("sentinel view: a failure, the switch and the return are each told onc
 
 TEST_CASE("sentinel view: an instance is down since the first view in a row that says so") {
   SentinelView view{at("a", 1)};
-  const auto show = [&view](SentinelView next, int64_t now_ns) {
-    note_down_times(view, &next, now_ns);
+  const auto show = [&view](SentinelView next, int second) {
+    note_down_times(view, &next, MonoTime(second * 1s));
     view = next;
   };
   show({at("a", 1, true), {at("a", 2, true), at("b", 2)}, {at("a", 3, true)}}, 10);
   show({at("a", 1, true), {at("a", 2, true), at("b", 2, true)}, {at("a", 3)}}, 20);
-  CHECK(view.master.down_since_ns == 10);
+  CHECK(view.master.down_since == MonoTime(10s));
   show({at("b", 1, true), {at("a", 2, true), at("b", 2, true)}, {at("a", 3, true)}}, 30);
-  CHECK(view.master.down_since_ns == 30);
-  CHECK(view.replicas[0].down_since_ns == 10);
-  CHECK(view.replicas[1].down_since_ns == 20);
-  CHECK(view.sentinels[0].down_since_ns == 30);
+  CHECK(view.master.down_since == MonoTime(30s));
+  CHECK(view.replicas[0].down_since == MonoTime(10s));
+  CHECK(view.replicas[1].down_since == MonoTime(20s));
+  CHECK(view.sentinels[0].down_since == MonoTime(30s));
 }
 
 }  // namespace holdfast::sentinel_view_test

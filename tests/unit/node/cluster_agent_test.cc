@@ -133,9 +133,9 @@ TEST_CASE("cluster agent: a zone that others could not read is refused at the st
 
 TEST_CASE("cluster agent: a slow disk is given at least the failure timeout") {
   Agent a;
-  CHECK(a.agent->replica_options().disk_stall_ns == 500 * kNsPerMs);
+  CHECK(a.agent->replica_options().stalled_after == 500ms);
   a.options.cluster_failure_timeout_ms = 5000;
-  CHECK(a.agent->replica_options().disk_stall_ns == 5000 * kNsPerMs);
+  CHECK(a.agent->replica_options().stalled_after == 5000ms);
 }
 
 TEST_CASE("cluster agent: every coordinator hears reports, with what the node cannot reach") {

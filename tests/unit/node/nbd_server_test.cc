@@ -147,7 +147,7 @@ TEST_CASE("nbd: a damaged part is answered once, whatever the answer waits for")
   REQUIRE(shard.cold_values().cool(kMiB, 1'000'000) > 0);
   REQUIRE(World::write(*client, Volume::kChunk, "changed") == 0);
   world.disk.fail_reads("volumes/disk/data", 0, 1 << 30);
-  world.disk.stall_until(world.reactor.clock().mono_ns() + 1'000'000'000);
+  world.disk.stall_until(world.reactor.clock().mono() + 1s);
   // What was written is not on stable media when it is read together with what is damaged.
   client->send_raw(World::request(1, Volume::kChunk, 3, "new") +
                    World::request(0, 0, 2 * Volume::kChunk));
@@ -161,7 +161,7 @@ TEST_CASE("nbd: answers that wait for a commit are bounded") {
   REQUIRE(World::write(*client, 0, "first") == 0);
   const Shard& shard = world.volumes.find("disk")->shard();
   const Seq before = shard.last_seq();
-  world.disk.stall_until(world.reactor.clock().mono_ns() + 1'000'000'000);
+  world.disk.stall_until(world.reactor.clock().mono() + 1s);
   constexpr size_t kFlushes = 20'000;
   std::string requests = World::request(1, 0, 1, "a");
   for (size_t i = 0; i < kFlushes; ++i) requests += World::request(3, 0, 0);

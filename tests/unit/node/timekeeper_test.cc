@@ -12,7 +12,7 @@ namespace holdfast::timekeeper_test {
 namespace {
 
 using Seconds = std::vector<int64_t>;
-constexpr int64_t kPatienceMs = Timekeeper::kPatienceUs / 1000;
+constexpr int64_t kPatienceMs = Timekeeper::kPatience / 1ms;
 
 struct Machine : peer_nodes::Node {
   Machine(SimWorld& world, NodeId self) : peer_nodes::Node(world, peer_nodes::identity(self)) {
@@ -150,9 +150,9 @@ TEST_CASE("timekeeper: two nodes that disagree both say so") {
 TEST_CASE("timekeeper: an answer that was long on its way says nothing") {
   Machines two({0, 0});
   Clock& clock = two.all[0].reactor.clock();
-  const int64_t late_us = 2 * Timekeeper::kToleranceUs + 400'000;
+  const int64_t late_us = 2 * Timekeeper::kTolerance / 1us + 400'000;
   two.run(late_us / 1000);
-  two.all[0].keeper->receive(2, {clock.boot_ns() / 1000 - late_us, clock.wall_us() - late_us});
+  two.all[0].keeper->receive(2, {uptime(clock.boot()) / 1us - late_us, clock.wall_us() - late_us});
   CHECK(two.all[0].problem().empty());
 }
 

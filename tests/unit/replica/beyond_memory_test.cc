@@ -81,14 +81,14 @@ TEST_CASE("sweep: a copy reads a cloud disk once, in large pieces") {
   ColdStore store(disk);
   disk.be_in_cloud();
   const uint64_t reads = disk.reads(), bytes = disk.read_bytes(), waited = disk.waited_reads();
-  const int64_t began_ns = store.reactor.clock().mono_ns();
+  const MonoTime began_at = store.reactor.clock().mono();
   ShardReader reader = store.reader();
   store.read(reader);
   CHECK(store.shown == store.values);
   CHECK(disk.reads() - reads < 20);
   CHECK(disk.read_bytes() - bytes < store.number(EnginePart::kSegments, "bytes") * 11 / 10);
   CHECK(disk.waited_reads() == waited);
-  CHECK(store.reactor.clock().mono_ns() - began_ns < 100 * kNsPerMs);
+  CHECK(store.reactor.clock().mono() - began_at < 100ms);
   CHECK(store.replica.keyspace.cold().count() == ColdStore::kKeys);
 }
 

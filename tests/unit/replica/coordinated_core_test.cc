@@ -11,8 +11,6 @@ namespace holdfast::coordinated_core_test {
 
 namespace {
 
-constexpr int64_t kMs = CoreFixture::kMs;
-
 // Follows node 2 in that epoch, with everything it has sent.
 void follow(CoreFixture& f, Epoch epoch, const LogSlice& slice) {
   LogSummary summary;
@@ -136,7 +134,7 @@ TEST_CASE("coordinated core: a learner gets the log, counts for nothing, and is 
   f.lead_view(1, 2);
   f.take<LogMatch>();
   f.step(LearnerIs{learner});
-  f.tick(100 * kMs);
+  f.tick(100ms);
   const uint64_t round = f.take<LogMatch>().at(0).round;
   f.receive(4, 1, MatchPoint{round, {}, 0});
   CHECK(f.take<Prepare>().size() == 1);
@@ -177,7 +175,7 @@ TEST_CASE("coordinated core: who hands over to itself has everything committed f
   REQUIRE(!handed.empty());
   CHECK(handed[0].to == f.options.self);
   CHECK(f.core->committed() == f.core->last());
-  f.tick(600 * kMs);  // nobody made another view
+  f.tick(600ms);  // nobody made another view
   f.receive(2, 1, PrepareOk{f.core->last().seq, f.core->last().seq});
   CHECK(f.core->accepting(f.now));
 }
@@ -198,9 +196,9 @@ TEST_CASE("coordinated core: a primary that is fenced first commits what it has,
     CHECK(f.take<FenceOk>().size() == 1);
   }
   SUBCASE("nobody takes it any more") {
-    f.tick(450 * kMs);
+    f.tick(450ms);
     CHECK(f.take<FenceOk>().empty());
-    f.tick(100 * kMs);
+    f.tick(100ms);
     CHECK(f.take<FenceOk>().size() == 1);
     CHECK(f.core->committed() != f.core->last());
   }
@@ -267,17 +265,25 @@ TEST_CASE("replica core: W copies commit, acknowledgements of another epoch are 
   CHECK(f.core->committed().seq == 3);
 }
 
+template <typename Time>
+constexpr bool kJudgesLeaseAt =
+    requires(const ReplicaCore& core, Time now) { core.lease_valid(now); };
+
+// The call compiles only with the clock that runs on while the machine sleeps, and never jumps.
+static_assert(kJudgesLeaseAt<BootTime>);
+static_assert(!kJudgesLeaseAt<WallTime> && !kJudgesLeaseAt<MonoTime> && !kJudgesLeaseAt<int64_t>);
+
 TEST_CASE("replica core: a lease lasts from when the heartbeat was sent") {
   CoreFixture f(3);
   f.start_coordinated();
   f.lead_view(1, 2);
   CHECK_FALSE(f.core->lease_valid(f.now));
-  f.tick(50 * kMs);
-  const int64_t sent = f.now;
-  f.now += 150 * kMs;
+  f.tick(50ms);
+  const BootTime sent = f.now;
+  f.now += 150ms;
   f.answer_heartbeats(2);
-  CHECK(f.core->lease_valid(sent + 199 * kMs));
-  CHECK_FALSE(f.core->lease_valid(sent + 200 * kMs));
+  CHECK(f.core->lease_valid(sent + 199ms));
+  CHECK_FALSE(f.core->lease_valid(sent + 200ms));
 }
 
 TEST_CASE("replica core: any number of reads share a round, and a read waits for a later one") {
@@ -285,7 +291,7 @@ TEST_CASE("replica core: any number of reads share a round, and a read waits for
   f.options.lease_reads = false;
   f.start_coordinated();
   f.lead_view(1, 2);
-  f.tick(50 * kMs);
+  f.tick(50ms);
   f.answer_heartbeats(2);
   f.sent.clear();
   for (uint64_t token = 1; token <= 100; ++token) f.step(ReadAsked{token});
@@ -307,9 +313,9 @@ TEST_CASE("replica core: a stalled disk silences the leader, reads or not") {
   f.lead_view(1, 2);
   f.hold_log = true;
   f.propose();
-  f.tick(600 * kMs);
+  f.tick(600ms);
   f.sent.clear();
-  f.tick(100 * kMs);
+  f.tick(100ms);
   f.step(ReadAsked{1});
   CHECK(f.take<Heartbeat>().empty());
   CHECK_FALSE(f.core->accepting(f.now));
@@ -323,9 +329,9 @@ TEST_CASE("replica core: a disk that writes hundreds of megabytes is busy, not s
   f.step(Proposed{entries_behind(f.core->last(), f.core->epoch(), 1, EntryKind::kCommand,
                                  std::string(50 << 20, 'v'))});
   f.propose();  // behind it
-  for (int i = 0; i < 9; ++i) f.tick(100 * kMs);
+  for (int i = 0; i < 9; ++i) f.tick(100ms);
   CHECK_FALSE(f.core->disk_stalled(f.now));
-  for (int i = 0; i < 2; ++i) f.tick(100 * kMs);
+  for (int i = 0; i < 2; ++i) f.tick(100ms);
   CHECK(f.core->disk_stalled(f.now));
 }
 
@@ -337,10 +343,10 @@ TEST_CASE("replica core: a write that waits behind those of other shards has not
   f.propose();
   for (int i = 0; i < 20; ++i) {
     f.core->device_wrote(f.now);
-    f.tick(100 * kMs);
+    f.tick(100ms);
     CHECK_FALSE(f.core->disk_stalled(f.now));
   }
-  for (int i = 0; i < 5; ++i) f.tick(100 * kMs);
+  for (int i = 0; i < 5; ++i) f.tick(100ms);
   CHECK(f.core->disk_stalled(f.now));
 }
 
@@ -350,10 +356,10 @@ TEST_CASE("replica core: a follower whose disk is stuck answers no heartbeat") {
   f.hold_log = true;
   follow(f, 1, entries_behind({}, 1, 1));
   f.sent.clear();
-  f.tick(400 * kMs);
+  f.tick(400ms);
   f.receive(2, 1, Heartbeat{1, 0});
   CHECK(f.take<HeartbeatOk>().size() == 1);
-  f.tick(200 * kMs);
+  f.tick(200ms);
   f.receive(2, 1, Heartbeat{2, 0});
   CHECK(f.take<HeartbeatOk>().empty());
   f.write_log();
@@ -365,22 +371,22 @@ TEST_CASE("replica core: who slept holds that time against nobody, and its devic
   CoreFixture f(3);
   f.start_coordinated();
   f.lead_view(1, 2);
-  f.tick(50 * kMs);
+  f.tick(50ms);
   f.answer_heartbeats(2);
   f.hold_log = true;
   f.propose();
-  f.now += 700 * kMs;
+  f.now += 700ms;
   CHECK(f.core->accepting(f.now));  // before it has seen how late it is, and after
   CHECK_FALSE(f.core->disk_stalled(f.now));
   CHECK_FALSE(f.core->lease_valid(f.now));
   f.step(Tick{});
   CHECK(f.core->accepting(f.now));
   CHECK_FALSE(f.core->lease_valid(f.now));
-  f.tick(450 * kMs);
+  f.tick(450ms);
   CHECK_FALSE(f.core->accepting(f.now));  // nobody was heard for 400 ms of its own
   f.receive(2, 1, PrepareOk{1, 1});
   CHECK(f.core->accepting(f.now));
-  f.tick(60 * kMs);
+  f.tick(60ms);
   CHECK_FALSE(f.core->accepting(f.now));  // nor did the device write anything
 }
 
@@ -391,7 +397,7 @@ TEST_CASE("replica core: LogMatch is one round, however slow the link is") {
   f.receive(0, 1, Fence{});
   f.receive(0, 1, Form{view});
   const uint64_t round = f.take<LogMatch>().at(0).round;
-  f.tick(300 * kMs);
+  f.tick(300ms);
   CHECK(f.take<LogMatch>().at(0).round == round);
   f.receive(2, 1, MatchPoint{round, {}, 0});
   CHECK(f.take<Prepare>().size() == 1);
@@ -407,7 +413,7 @@ TEST_CASE("replica core: entries that heartbeats overtake are not sent again, lo
   // They are on their way still.
   int asked = 0;
   for (int i = 0; i < 20; ++i) {
-    f.tick(50 * kMs);
+    f.tick(50ms);
     uint64_t round = 0;
     for (const Message& message : std::exchange(f.sent, {})) {
       CHECK_FALSE(std::holds_alternative<LogMatch>(message.body));

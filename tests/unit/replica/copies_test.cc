@@ -130,7 +130,7 @@ TEST_CASE("copies: a move keeps the contract" * doctest::test_suite("slow")) {
   uint64_t sent_before = 0;  // A real link, too, has room for a few chunks at a time.
   MoveSource move(
       reactor, source.shard, {.id = 1, .slots = kAllSlots}, {.move = 1, .at = {}},
-      MoveSource::kChunkBytes, [] { return 0; }, [&] { return chunks < sent_before + 2; }, take);
+      MoveSource::kChunkBytes, [] { return 0s; }, [&] { return chunks < sent_before + 2; }, take);
   const auto hook = reactor.add_hook([&] {
     move.acknowledged(sent_before = chunks);
     move.work();
@@ -173,7 +173,7 @@ TEST_CASE("copies: a large string or a hash in pages moves in short chunks while
     };
     MoveSource move(
         group.reactor, node.shard(), {.id = 1, .slots = kAllSlots}, {.move = 1, .at = {}}, 1000,
-        [] { return 0; }, [&] { return chunks < sent_before + 2; }, take);
+        [] { return 0s; }, [&] { return chunks < sent_before + 2; }, take);
     for (int i = 0; last.next != kSlotCount || last.at.seq != node.shard().last_seq(); ++i) {
       REQUIRE(i < 2000);
       if (i % 30 == 20 && i < 120) {

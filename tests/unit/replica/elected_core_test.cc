@@ -9,8 +9,6 @@ namespace holdfast::elected_core_test {
 
 namespace {
 
-constexpr int64_t kMs = CoreFixture::kMs;
-
 bool granted(const std::vector<Vote>& votes) { return !votes.empty() && votes.back().granted; }
 
 }  // namespace
@@ -26,7 +24,7 @@ TEST_CASE("elected core: members survive their bytes") {
 TEST_CASE("elected core: a vote is durable before it is told, and there is one an epoch") {
   CoreFixture f(3);
   f.start_elected();
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.hold_hard_states = true;
   f.receive(2, 1, VoteRequest{false, false, {}});
   CHECK(f.take<Vote>().empty());
@@ -39,7 +37,7 @@ TEST_CASE("elected core: a vote is durable before it is told, and there is one a
 TEST_CASE("elected core: who hears a leader, or granted a lease, does not vote") {
   CoreFixture f(3);
   f.start_elected();
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(2, 1, Heartbeat{1, 0});
   f.take<Vote>();
   f.receive(3, 2, VoteRequest{true, false, {}});
@@ -53,15 +51,15 @@ TEST_CASE("elected core: who hears a leader, or granted a lease, does not vote")
 TEST_CASE("elected core: its own lease binds its own vote") {
   CoreFixture f(3);
   f.start_elected();
-  f.tick(860 * kMs);
+  f.tick(860ms);
   f.receive(2, 1, Heartbeat{1, 0});
   f.receive(2, 1, Heartbeat{2, 0});
   CHECK(f.take<HeartbeatOk>().size() == 1);  // the first found the promise on its way
   f.receive(3, 1, Stale{4});                 // it follows nobody now, and its timer ran out
   f.sent.clear();
-  f.tick(100 * kMs);
+  f.tick(100ms);
   CHECK(f.take<VoteRequest>().empty());
-  f.tick(500 * kMs);
+  f.tick(500ms);
   CHECK_FALSE(f.take<VoteRequest>().empty());
 }
 
@@ -71,10 +69,10 @@ TEST_CASE("elected core: a node whose disk is stuck does not campaign") {
   f.hold_hard_states = true;
   f.receive(2, 4, Heartbeat{1, 0});
   f.sent.clear();
-  for (int i = 0; i < 20; ++i) f.tick(100 * kMs);
+  for (int i = 0; i < 20; ++i) f.tick(100ms);
   CHECK(f.sent.empty());
   f.write_hard_states();
-  f.tick(600 * kMs);
+  f.tick(600ms);
   CHECK_FALSE(f.take<VoteRequest>().empty());
 }
 
@@ -84,7 +82,7 @@ TEST_CASE("elected core: a shorter or older log gets no vote") {
   const LogSlice slice = entries_behind({}, 2, 2);
   f.receive(2, 2, LogMatch{1, {slice.last, {}}, 0});
   f.receive(2, 2, Prepare{{}, slice.entries, 0});
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(3, 3, VoteRequest{false, false, {1, 9, 0}});
   CHECK_FALSE(granted(f.take<Vote>()));
   f.receive(3, 4, VoteRequest{false, false, {2, 2, slice.last.crc}});
@@ -98,7 +96,7 @@ TEST_CASE("elected core: an election, and an older entry committed only with one
   f.receive(2, 1, LogMatch{1, {old.last, {}}, 0});
   f.receive(2, 1, Prepare{{}, old.entries, 0});
   f.hold_log = true;
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(2, 2, Vote{true, true});
   f.receive(2, 2, Vote{false, true});
   REQUIRE(f.core->serving());
@@ -115,20 +113,20 @@ TEST_CASE("elected core: who told another to lead has no lease in that epoch any
   f.start_elected();
   f.win_election();
   REQUIRE(f.core->serving());
-  f.tick(50 * kMs);
+  f.tick(50ms);
   f.answer_heartbeats(2);
   CHECK(f.core->lease_valid(f.now));
   f.step(HandOver{CoreFixture::member(3)});
   CHECK(f.take<TimeoutNow>().size() == 1);
   const Epoch epoch = f.core->epoch();
   for (int i = 0; i < 9; ++i) {
-    f.tick(50 * kMs);
+    f.tick(50ms);
     f.answer_heartbeats(2);
     f.sent.clear();
   }
   CHECK_FALSE(f.core->lease_valid(f.now));
   // It is given up, but TimeoutNow may still be on its way: only another epoch has a lease again.
-  f.tick(100 * kMs);
+  f.tick(100ms);
   CHECK(f.core->epoch() == epoch + 1);
   const auto asked = f.take<VoteRequest>();
   REQUIRE_FALSE(asked.empty());
@@ -142,27 +140,27 @@ TEST_CASE("elected core: a leader that slept hears its members again before it r
   f.start_elected();
   f.win_election();
   f.answer_heartbeats(2);
-  f.sleep(2000 * kMs);
+  f.sleep(2000ms);
   CHECK(f.core->serving());
   CHECK_FALSE(f.core->lease_valid(f.now));
-  f.tick(200 * kMs);
+  f.tick(200ms);
   CHECK(f.core->serving());
-  f.tick(100 * kMs);
+  f.tick(100ms);
   CHECK_FALSE(f.core->serving());
 }
 
 TEST_CASE("elected core: a leader that slept just after its election waits for first answers") {
   CoreFixture f(3);
   f.start_elected();
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(2, 1, Vote{true, true});
   f.receive(2, 1, Vote{false, true});
   REQUIRE(f.core->serving());
-  f.sleep(2000 * kMs);
+  f.sleep(2000ms);
   CHECK(f.core->serving());
-  f.tick(200 * kMs);
+  f.tick(200ms);
   CHECK(f.core->serving());
-  f.tick(100 * kMs);
+  f.tick(100ms);
   CHECK_FALSE(f.core->serving());
 }
 
@@ -171,23 +169,23 @@ TEST_CASE("elected core: a follower that slept hears its leader again before it 
   f.start_elected();
   f.receive(2, 1, Heartbeat{1, 0});
   f.sent.clear();
-  f.sleep(2000 * kMs);
+  f.sleep(2000ms);
   CHECK(f.core->hears_leader(f.now));
-  f.tick(200 * kMs);
+  f.tick(200ms);
   CHECK(f.take<VoteRequest>().empty());
-  f.tick(400 * kMs);
+  f.tick(400ms);
   CHECK_FALSE(f.take<VoteRequest>().empty());
 }
 
 TEST_CASE("elected core: for how long a leader may be silent is an operator's choice") {
   CoreFixture f(3);
-  f.options.silent_ns = 3000 * kMs;
+  f.options.silence = 3000ms;
   f.start_elected();
   f.receive(2, 1, Heartbeat{1, 0});
-  f.tick(2900 * kMs);
+  f.tick(2900ms);
   CHECK(f.core->hears_leader(f.now));
   CHECK(f.take<VoteRequest>().empty());
-  f.tick(3200 * kMs);
+  f.tick(3200ms);
   CHECK_FALSE(f.core->hears_leader(f.now));
   CHECK_FALSE(f.take<VoteRequest>().empty());
 }
@@ -198,13 +196,13 @@ TEST_CASE("elected core: a member that computes is not taken for gone, nor for a
   f.receive(2, 1, Heartbeat{1, 0});
   f.sent.clear();
   for (int i = 0; i < 20; ++i) {
-    f.tick(50 * kMs);
+    f.tick(50ms);
     f.step(MemberBusy{CoreFixture::member(2)});
   }
   CHECK(f.core->hears_leader(f.now));
   CHECK(f.take<VoteRequest>().empty());
   for (int i = 0; i < 12; ++i) {
-    f.tick(50 * kMs);
+    f.tick(50ms);
     f.step(MemberBusy{CoreFixture::member(3)});  // it does not lead
     f.step(MemberBusy{{2, 0x99}});               // another store than the leader's
   }
@@ -216,7 +214,7 @@ TEST_CASE("elected core: a member that computes is not taken for gone, nor for a
   leader.answer_heartbeats(2);
   const LogPosition committed = leader.core->committed();
   for (int i = 0; i < 20; ++i) {
-    leader.tick(50 * kMs);
+    leader.tick(50ms);
     leader.step(MemberBusy{CoreFixture::member(2)});
   }
   CHECK(leader.core->serving());
@@ -243,7 +241,7 @@ TEST_CASE("elected core: a pre-vote after a handover's election asks like any ot
   const auto asked = f.take<VoteRequest>();
   REQUIRE_FALSE(asked.empty());
   CHECK(asked[0].transfer);
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   const auto again = f.take<VoteRequest>();
   REQUIRE_FALSE(again.empty());
   CHECK(again[0].pre);
@@ -255,7 +253,7 @@ TEST_CASE("elected core: members change one at a time, and not before an own ent
   const std::vector<Member> all = f.members;
   f.members.pop_back();
   f.start_elected();
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(2, 1, Vote{true, true});
   f.receive(2, 1, Vote{false, true});
   const Membership learns{f.members, {all[3]}};
@@ -267,7 +265,7 @@ TEST_CASE("elected core: members change one at a time, and not before an own ent
   CHECK_FALSE(f.elected->may_change({all, {}}).ok());
   f.acknowledge(2);
   CHECK_FALSE(f.elected->may_change({all, {}}).ok());  // the learner has nothing of the log
-  f.tick(50 * kMs);
+  f.tick(50ms);
   f.catch_up(4);
   CHECK(f.elected->may_change({all, {}}).ok());
   CHECK_FALSE(f.elected->may_change({{all[0], all[3]}, {}}).ok());  // two removed, one added
@@ -279,7 +277,7 @@ TEST_CASE("elected core: who was named and never came is in no majority") {
   const std::vector<Member> all = f.members;
   f.members.pop_back();
   f.start_elected();
-  f.tick(1000 * kMs);
+  f.tick(1000ms);
   f.receive(4, 1, Vote{true, true});
   CHECK(f.core->epoch() == 0);  // its word would make a majority of two, beside the other one
   f.win_election();
@@ -304,7 +302,7 @@ TEST_CASE("elected core: a leader that is left out needs W others for its lease,
   const std::vector<Member> rest(f.members.begin() + 1, f.members.end());
   f.step(ChangeMembers{{rest, {}}});
   CHECK(f.core->write_quorum() == 2);
-  f.tick(50 * kMs);
+  f.tick(50ms);
   f.answer_heartbeats(2);
   CHECK_FALSE(f.core->lease_valid(f.now));  // 3 and 4 could elect each other
   CHECK(f.core->serving());                 // not committed yet: one of three has it
@@ -340,7 +338,7 @@ TEST_CASE("elected core: who has always been alone serves at once, and promises 
   CHECK(f.core->last().epoch == 1);
   f.hold_log = true;
   f.propose();
-  f.tick(60'000 * kMs);  // nobody is there to look dead for
+  f.tick(60000ms);  // nobody is there to look dead for
   CHECK(f.core->accepting(f.now));
   CHECK(f.core->lease_valid(f.now));
   CHECK(f.core->committed().seq == 3);
@@ -367,7 +365,7 @@ TEST_CASE("elected core: others come behind the first promise, and their log is 
   CHECK(f.core->ready());
   CHECK(f.core->committed().seq == 7);
   CHECK(f.core->membership() == both);
-  f.tick(200 * kMs);
+  f.tick(200ms);
   CHECK_FALSE(f.take<LogMatch>().empty());
   // It alone is the majority until the other one votes.
   f.propose();

@@ -341,8 +341,8 @@ TEST_CASE("peer net: a node that computes says so, and is not given up meanwhile
     TwoNodes two(seed, {.ping_ms = 100, .silence_ms = 300});
     REQUIRE(two.meet());
     const auto stand_still = [&](bool says_so) {
-      two.a.reactor.pause_for(1'000'000'000);
-      two.world.net.pause(host(1), 1'000'000'000);
+      two.a.reactor.pause_for(1s);
+      two.world.net.pause(host(1), 1s);
       for (Seq i = 1; i <= 20; ++i) {
         if (says_so) two.a.peers->say_busy();
         if (i <= 3) two.b.send(1, prepare(i, 1 << 20));
@@ -370,7 +370,7 @@ TEST_CASE("peer net: a node that computes says so, and is not given up meanwhile
 TEST_CASE("peer net: what it says of being busy waits for what is half written") {
   TwoNodes two;
   REQUIRE(two.meet());
-  two.world.net.pause(host(2), 1'000'000'000);
+  two.world.net.pause(host(2), 1s);
   CHECK(two.a.send(2, prepare(1, 20 << 20)) == SendResult::kQueued);
   two.a.peers->flush();
   for (int i = 0; i < 3; ++i) two.a.peers->say_busy();
@@ -384,8 +384,8 @@ TEST_CASE("peer net: a node that begins to compute amid a large message still sa
   REQUIRE(two.meet());
   CHECK(two.a.send(2, prepare(1, 6 << 20)) == SendResult::kQueued);
   two.a.peers->flush();
-  two.a.reactor.pause_for(1'000'000'000);
-  two.world.net.pause(host(1), 1'000'000'000);
+  two.a.reactor.pause_for(1s);
+  two.world.net.pause(host(1), 1s);
   for (int i = 0; i < 190; ++i) {
     two.a.peers->say_busy();
     two.world.run_for(5);

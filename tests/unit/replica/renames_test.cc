@@ -256,7 +256,7 @@ TEST_CASE("renames: a replica applies one only when its own log has it") {
   DiskGroup::Node& node = group.backup();
   push(*group.primary().replica, "old", 5);
   group.check_same();
-  node.disk.stall_until(group.reactor.clock().mono_ns() + 1000 * kNsPerMs);
+  node.disk.stall_until(group.reactor.clock().mono() + 1000ms);
   group.put("before", "v");
   group.primary().replica->rename("old", "new");
   const Seq renamed = group.primary().shard().last_seq();
@@ -376,7 +376,7 @@ TEST_CASE("renames: a move that resumes behind one begins anew") {
   };
   MoveSource move(
       group.reactor, replica.shard, {.id = 1, .slots = kAllSlots},
-      {.move = 1, .at = before, .next = kSlotCount}, MoveSource::kChunkBytes, [] { return 0; },
+      {.move = 1, .at = before, .next = kSlotCount}, MoveSource::kChunkBytes, [] { return 0s; },
       [] { return true; }, take);
   CHECK(replica.keyspace.renames().has_copies());
   for (int i = 0; i < 100; ++i) {

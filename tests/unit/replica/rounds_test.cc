@@ -12,7 +12,7 @@ struct Leader : CoreFixture {
     options.lease_reads = false;
     start_coordinated();
     lead_view(1, 2);
-    tick(50 * kMs);
+    tick(50ms);
     answer_heartbeats(2);
     sent.clear();
   }
@@ -22,7 +22,7 @@ struct Leader : CoreFixture {
 
 TEST_CASE("rounds: a lease confirms nothing, and the reads of a turn cost one message") {
   Leader f;
-  CHECK(f.now < f.core->lease_end_ns());
+  CHECK(f.now < f.core->lease_end());
   CHECK_FALSE(f.core->lease_valid(f.now));
   const uint64_t round = f.core->await_round();
   CHECK(f.core->await_round() == round);
@@ -41,8 +41,8 @@ TEST_CASE("rounds: all are asked when the quickest member is late, and another t
   Leader f;
   const uint64_t round = f.core->await_round();
   f.step(ReadsGathered{});
-  f.tick(20 * Leader::kMs);
-  f.tick(20 * Leader::kMs);
+  f.tick(20ms);
+  f.tick(20ms);
   f.answer_heartbeats(3);
   CHECK(f.core->confirmed() >= round);
   f.sent.clear();

@@ -114,7 +114,7 @@ class World {
     if (snapshot && lose_chunks != 0 && random.one_in(lose_chunks)) return;
     if (snapshot) count(std::get<SnapshotChunk>(message.body));
     const bool rest = std::holds_alternative<SnapshotEnd>(message.body);
-    reactor.run_after(snapshot || rest ? chunk_ms : 0, [this, message] {
+    reactor.run_after(from_ms(snapshot || rest ? chunk_ms : 0), [this, message] {
       const auto to = nodes.find(message.to.node);
       if (to == nodes.end() || to->second->replica == nullptr) return;
       to->second->shard().replica()->receive(message);

@@ -15,7 +15,7 @@ LockedKey writes(const char* name) { return {0, name, true}; }
 
 bool takes(KeyLocks& locks, KeyLocks::Owner& owner, const std::vector<LockedKey>& keys) {
   locks.enqueue(owner, keys);
-  return locks.grant(owner, 0);
+  return locks.grant(owner, {});
 }
 
 const KeyLocks::Owner* holder(const KeyLocks& locks, const LockedKey& key) {
@@ -36,15 +36,15 @@ TEST_CASE("key locks: readers share a key, and do not overtake a writer that wai
   CHECK(holder(locks, writes("b")) == nullptr);  // Commands do not wait for those who wait.
   CHECK(holder(locks, {1, "a", true}) == nullptr);
   locks.release(first);
-  CHECK(!locks.grant(writer, 0));
+  CHECK(!locks.grant(writer, {}));
   locks.release(second);
-  CHECK(!locks.grant(late, 0));
-  CHECK(locks.grant(writer, 0));
+  CHECK(!locks.grant(late, {}));
+  CHECK(locks.grant(writer, {}));
   CHECK(holder(locks, reads("b")) == &writer);
-  CHECK(!KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs));
-  CHECK(KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs + 1));
-  writer.progress_ns = 1;
-  CHECK(!KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs + 1));
+  CHECK(!KeyLocks::waits_in_vain(late, MonoTime(KeyLocks::kStallTime)));
+  CHECK(KeyLocks::waits_in_vain(late, MonoTime(KeyLocks::kStallTime + 1ns)));
+  writer.progress_at = MonoTime(1ns);
+  CHECK(!KeyLocks::waits_in_vain(late, MonoTime(KeyLocks::kStallTime + 1ns)));
   locks.release(writer);
   locks.release(late);
   CHECK((locks.idle() && locks.size() == 0));
@@ -53,16 +53,16 @@ TEST_CASE("key locks: readers share a key, and do not overtake a writer that wai
 TEST_CASE("key locks: the request that came to its home first is the next, at every key") {
   KeyLocks locks(kSeed);
   KeyLocks::Owner holds, young, old, twin;
-  holds.came_ns = young.came_ns = 20;
-  old.came_ns = twin.came_ns = 10;
+  holds.came_at = young.came_at = MonoTime(20ns);
+  old.came_at = twin.came_at = MonoTime(10ns);
   REQUIRE(takes(locks, holds, {writes("a")}));
   for (KeyLocks::Owner* owner : {&young, &old, &twin}) {
     CHECK(!takes(locks, *owner, {writes("a"), writes("b")}));
   }
   locks.release(holds);
-  CHECK((!locks.grant(young, 0) && !locks.grant(twin, 0) && locks.grant(old, 0)));
+  CHECK((!locks.grant(young, {}) && !locks.grant(twin, {}) && locks.grant(old, {})));
   locks.release(old);
-  CHECK((!locks.grant(young, 0) && locks.grant(twin, 0)));
+  CHECK((!locks.grant(young, {}) && locks.grant(twin, {})));
 }
 
 TEST_CASE("key locks: further keys are given all together or not at all") {
@@ -83,9 +83,9 @@ TEST_CASE("key locks: a slot is held back until its waiter has looked again") {
   locks.hold_back(slot);
   CHECK(!takes(locks, owner, {writes("{a}2")}));
   locks.begin_look();
-  CHECK(!locks.grant(owner, 0));
+  CHECK(!locks.grant(owner, {}));
   locks.end_look();
-  CHECK(locks.grant(owner, 0));
+  CHECK(locks.grant(owner, {}));
   CHECK(locks.holder(slot) == &owner);
 }
 

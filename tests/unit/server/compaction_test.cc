@@ -94,7 +94,7 @@ TEST_CASE("compaction: a pass that is behind makes up for a long turn") {
     compaction.look(kLimit);
     if (is_behind) usage.active += kLimit / 8;
     compaction.look(kLimit);
-    reactor.pause_for(20 * kNsPerMs);
+    reactor.pause_for(20ms);
     REQUIRE(f.reactor().run_until([&stats] { return stats.blocks_left > 0; }, 100));
     CHECK(compaction.running() == !is_behind);
   }

@@ -45,7 +45,7 @@ TEST_CASE("metrics: what INFO says, in the form of Prometheus") {
   CallStats calls(all_commands());
   const std::vector<std::string_view> words = {"config", "get", "x"};
   calls.of(*all_commands().find("config")->called(words)) = {2, 30'000, 0, 1, nullptr};
-  calls.ran(*all_commands().find("get"), 4015);
+  calls.ran(*all_commands().find("get"), 4015ns);
   MetricSheet sheet(kPrometheus);
   sheet.bytes("used_memory", "redis_memory_used_bytes", 5, "Help.");
   sheet.gauge("status", "redis_aof_last_write_status", MetricValue::word(false, "ok", "err"),

@@ -12,19 +12,21 @@ TEST_CASE("refused writes: later ones wait until the first comes again, or is an
     return WriteTag{1, kClient, number, first};
   };
   RefusedWrites refused;
-  CHECK_FALSE(refused.lately(0));
-  refused.note(tag(2, 1), kSlot, 0);
-  refused.note(tag(3, 1), kSlot, 0);
-  CHECK(refused.lately(1));
-  CHECK(refused.overtakes(tag(3, 2), kSlot, 1));
-  CHECK_FALSE(refused.overtakes(tag(4, 2), kSlot + 1, 1));
-  CHECK_FALSE(refused.overtakes({1, kClient + 1, 4, 1}, kSlot, 1));
+  CHECK_FALSE(refused.lately({}));
+  refused.note(tag(2, 1), kSlot, {});
+  refused.note(tag(3, 1), kSlot, {});
+  CHECK(refused.lately(MonoTime(1ns)));
+  CHECK(refused.overtakes(tag(3, 2), kSlot, MonoTime(1ns)));
+  CHECK_FALSE(refused.overtakes(tag(4, 2), kSlot + 1, MonoTime(1ns)));
+  CHECK_FALSE(refused.overtakes({1, kClient + 1, 4, 1}, kSlot, MonoTime(1ns)));
   SUBCASE("it comes again") {
-    CHECK_FALSE(refused.overtakes(tag(2, 2), kSlot, 1));
-    CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, 1));
+    CHECK_FALSE(refused.overtakes(tag(2, 2), kSlot, MonoTime(1ns)));
+    CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, MonoTime(1ns)));
   }
-  SUBCASE("another node has answered it") { CHECK_FALSE(refused.overtakes(tag(3, 3), kSlot, 1)); }
-  SUBCASE("it is long ago") { CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, 2'000'000'000)); }
+  SUBCASE("another node has answered it") {
+    CHECK_FALSE(refused.overtakes(tag(3, 3), kSlot, MonoTime(1ns)));
+  }
+  SUBCASE("it is long ago") { CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, MonoTime(2s))); }
 }
 
 }  // namespace holdfast::refused_writes_test

@@ -21,13 +21,14 @@ bool has(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
-// The surroundings of a Lua machine. The clock goes on by `step_ns` at each look.
+// The surroundings of a Lua machine. The clock goes on by `step_time` at each look.
 struct Surroundings final : Clock {
-  int64_t mono_ns() override { return now_ns += step_ns; }
-  int64_t boot_ns() override { return now_ns; }
-  int64_t machine_us() override { return 0; }
+  MonoTime mono() override { return now += step_time; }
+  BootTime boot() override { return BootTime(now.time_since_epoch()); }
+  WallTime machine_time() override { return {}; }
 
-  int64_t now_ns = 1, step_ns = 0;
+  MonoTime now{1ns};
+  Duration step_time = 0s;
   uint64_t spare = 0;
   Options options;
   ScriptLimits limits{*this, options, 1 << 30, [this] { return spare; }};
@@ -79,7 +80,7 @@ TEST_CASE("functions: RESTORE with FLUSH runs each library once, and frees the o
 
 TEST_CASE("functions: a stored library is compiled however slow the machine is") {
   Surroundings slow;
-  slow.step_ns = 10 * kNsPerSecond;
+  slow.step_time = 10s;
   const std::string code = library("l", "for i = 1, 5000 do end" + std::string(10'000, ' '));
   Functions functions(slow.limits, slow.keyspace);
   Library refused;
@@ -97,9 +98,9 @@ TEST_CASE("scripts: the time is looked at after each call on a long string") {
     machine.lock();
     const std::string text = "local s = ('x'):rep(" + std::to_string(bytes) + ") ";
     REQUIRE(machine.compile(text + "for i = 1, 20 do local _ = " + call + " end", kScriptChunk));
-    around.step_ns = 1;
+    around.step_time = 1ns;
     REQUIRE(machine.run_alone(1000));
-    return around.now_ns;
+    return around.now.time_since_epoch() / 1ns;
   };
   for (const std::string call : {"redis.sha1hex(s)", "s:find('y', 1, true)", "s:match('y')",
                                  "s:upper()", "s .. i", "cjson.encode(s)"}) {

@@ -25,12 +25,12 @@ std::string eval(CommandFixture& f, const std::string& script) {
   return f.run({"EVAL", script, "0"});
 }
 
-// A Lua machine without a server around it. Its clock goes on by `step_ns` at each look.
+// A Lua machine without a server around it. Its clock goes on by `step_time` at each look.
 struct BareMachine final : Clock {
   BareMachine() { machine.lock(); }
-  int64_t mono_ns() override { return now_ns += step_ns; }
-  int64_t boot_ns() override { return now_ns; }
-  int64_t machine_us() override { return 0; }
+  MonoTime mono() override { return now += step_time; }
+  BootTime boot() override { return BootTime(now.time_since_epoch()); }
+  WallTime machine_time() override { return {}; }
 
   // Returns the script's error, or nothing.
   std::string run(const std::string& script) {
@@ -43,7 +43,8 @@ struct BareMachine final : Clock {
     return error;
   }
 
-  int64_t now_ns = 1, step_ns = 0;
+  MonoTime now{1ns};
+  Duration step_time = 0s;
   Options options;
   ScriptLimits limits{*this, options, 1 << 30, [] { return uint64_t{0}; }};
   LuaMachine machine{limits};
@@ -369,7 +370,7 @@ TEST_CASE("eval: what the libraries put together counts as the script's memory")
 
 TEST_CASE("eval: load can be ended, even if its reader runs no instructions") {
   BareMachine bare;
-  bare.step_ns = kNsPerMs;
+  bare.step_time = 1ms;
   CHECK(has(bare.run("pcall(load, math.random)"), "timeout"));
 }
 
@@ -378,7 +379,7 @@ TEST_CASE("eval: the compiler is ended when it takes too long") {
   for (int i = 0; i < 2000; ++i) chain += " or a";
   BareMachine bare;
   CHECK(bare.run(chain) == "");
-  bare.step_ns = 3 * kNsPerSecond;
+  bare.step_time = 3s;
   CHECK(!bare.machine.compile(chain, kScriptChunk));
   CHECK(has(lua_tostring(bare.machine.lua(), -1), "more than 5 s"));
   CHECK(has(bare.run("loadstring('local a return a' .. string.rep(' or a', 2000))"), "timeout"));

@@ -11,7 +11,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kNeverAgain = INT64_MAX;
+constexpr MonoTime kNeverAgain = MonoTime::max();
 constexpr int kMostDeviceCopies = 5;  // that a single backup begins
 
 std::string why_left_out(const DeviceName& device, const Status& why) {
@@ -91,7 +91,7 @@ void DeviceBackup::start_if_needed(const DeviceName& device) {
   const bool is_needed =
       newest == nullptr || (command_.follow && newest->copy.whole() &&
                             clock.wall_ms() - newest->begun_ms > command_.renew_s * 1000);
-  if (is_needed && clock.mono_ns() >= tries_[device.text()].next_ns) start(device);
+  if (is_needed && clock.mono() >= tries_[device.text()].next_at) start(device);
 }
 
 void DeviceBackup::start(const DeviceName& device) {
@@ -139,7 +139,7 @@ Status DeviceBackup::collect() {
 Status DeviceBackup::ended(const DeviceName& device, const Status& why) {
   if (why.code() == Code::kIo) return with_context(device.text(), why);
   Tries& tries = tries_[device.text()];
-  const int64_t now_ns = RealClock().mono_ns();
+  const MonoTime now = RealClock().mono();
   if (why.code() == Code::kNotFound) {
     std::erase(devices_, device);
     mark_gone(device);
@@ -147,7 +147,7 @@ Status DeviceBackup::ended(const DeviceName& device, const Status& why) {
   }
   if (why.code() == Code::kStale && (command_.follow || tries.count < kMostDeviceCopies)) {
     remark("starting a new full copy of {}: {}", device.text(), why.message());
-    tries.next_ns = now_ns + kNsPerSecond;
+    tries.next_at = now + 1s;
     return {};
   }
   const bool is_restored = why.code() == Code::kExists;
@@ -155,7 +155,7 @@ Status DeviceBackup::ended(const DeviceName& device, const Status& why) {
   if (std::exchange(tries.told, reason) != reason) {
     remark("{} is left out: {}", device.text(), reason);
   }
-  tries.next_ns = command_.follow ? now_ns + (is_restored ? 2 : 60) * kNsPerSecond : kNeverAgain;
+  tries.next_at = command_.follow ? now + (is_restored ? 2s : 60s) : kNeverAgain;
   if (!is_restored && !command_.follow) {
     failure_ =
         Status::unavailable("the backup has all keys, but lacks " + device.text() + ": " + reason);
@@ -167,7 +167,7 @@ int64_t DeviceBackup::first_moment() const {
   int64_t first_ms = 0;
   for (const DeviceName& device : devices_) {
     const auto tries = tries_.find(device.text());
-    if (tries != tries_.end() && tries->second.next_ns == kNeverAgain) continue;
+    if (tries != tries_.end() && tries->second.next_at == kNeverAgain) continue;
     const auto found = std::ranges::find_if(recordings_, [&](const Recording& each) {
       return each.copy.device == device && each.copy.whole();
     });
@@ -204,10 +204,10 @@ Status DeviceBackup::save() {
 Status DeviceBackup::sweep() {
   const bool is_busy =
       sweeper_.valid() && sweeper_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if (!has_garbage_ || is_busy || RealClock().mono_ns() < sweeps_ns_) return {};
+  if (!has_garbage_ || is_busy || RealClock().mono() < sweeps_at_) return {};
   const Status flushed = destination_.flush();
   if (flushed.code() == Code::kUnavailable) {
-    sweeps_ns_ = RealClock().mono_ns() + kStorePatienceS * kNsPerSecond;
+    sweeps_at_ = RealClock().mono() + kStorePatienceS * 1s;
     return {};
   }
   if (!flushed.ok()) return flushed;

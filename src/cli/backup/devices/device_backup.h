@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "cli/backup/backup_commands.h"
 #include "cli/backup/backup_destination.h"
 #include "cli/backup/devices/device_recorder.h"
@@ -47,7 +48,7 @@ class DeviceBackup {
   };
   struct Tries {
     int count = 0;
-    int64_t next_ns = 0;
+    MonoTime next_at = {};
     std::string told = {};  // why it was left out
   };
 
@@ -73,7 +74,7 @@ class DeviceBackup {
   std::string saved_;  // what the file has
   uint64_t last_run_ = 0;
   bool has_garbage_ = false;  // The store may have objects of no copy.
-  int64_t sweeps_ns_ = 0;     // The store is left alone until then.
+  MonoTime sweeps_at_;        // The store is left alone until then.
   Status failure_;
   // The recordings and the sweeper come last, because their threads use the store.
   std::list<Recording> recordings_;  // the oldest first

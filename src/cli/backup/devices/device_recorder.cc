@@ -12,7 +12,7 @@ namespace {
 
 constexpr size_t kDeviceObjectBytes = 8 << 20;
 // Each object is a request that costs money.
-constexpr int64_t kPublishEveryNs = 2 * kNsPerSecond;
+constexpr Duration kPublishEvery = 2s;
 constexpr int kRoundPauseMs = 100;
 
 // Each upload may be a run of rclone, which takes much memory.
@@ -77,7 +77,7 @@ Status DeviceRecorder::record() {
       status = copy_some();
       continue;
     }
-    const bool is_due = is_last || RealClock().mono_ns() - published_ns_ >= kPublishEveryNs;
+    const bool is_due = is_last || RealClock().mono() - published_at_ >= kPublishEvery;
     if (is_due || !copy_.whole()) status = publish();
     if (is_last) break;
     if (!finishes_) pause_ms(kRoundPauseMs);
@@ -190,7 +190,7 @@ Status DeviceRecorder::publish() {
   HF_ASSERT(round_ms_ == 0);
   if (Status put = put_if(true); !put.ok()) return put;
   if (!copy_.whole()) copy_.from_ms = copy_.upto_ms;
-  published_ns_ = RealClock().mono_ns();
+  published_at_ = RealClock().mono();
   const std::lock_guard lock(mutex_);
   published_ = copy_;
   return {};
@@ -199,8 +199,7 @@ Status DeviceRecorder::publish() {
 void DeviceRecorder::pace() {
   if (work_.bytes_per_second == 0) return;
   const double due_s = static_cast<double>(bytes_) / static_cast<double>(work_.bytes_per_second);
-  while (!stops_ && !finishes_ &&
-         static_cast<double>(RealClock().mono_ns() - begun_ns_) / kNsPerSecond < due_s) {
+  while (!stops_ && !finishes_ && to_seconds(RealClock().mono() - begun_at_) < due_s) {
     pause_ms(kRoundPauseMs);
   }
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <thread>
 
+#include "base/clock.h"
 #include "cli/backup/devices/device_index.h"
 #include "cli/backup/devices/device_link.h"
 #include "cli/backup/one_moment.h"
@@ -68,9 +69,9 @@ class DeviceRecorder {
   int64_t round_ms_ = 0;   // when the round that is under way began; 0: none is
   int64_t stamp_ms_ = 0;   // the time of the newest change; it never goes back
   int64_t server_ms_ = 0;  // the same by the server's clock
-  int64_t published_ns_ = 0;
+  MonoTime published_at_;
   bool has_looked_at_store_ = false;
-  const int64_t begun_ns_ = RealClock().mono_ns();
+  const MonoTime begun_at_ = RealClock().mono();
   Status outcome_;
   std::atomic<uint64_t> bytes_ = 0;
   std::atomic<bool> finishes_ = false, stops_ = false, ended_ = false;

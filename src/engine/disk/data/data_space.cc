@@ -53,7 +53,7 @@ void DataSpace::go_on() {
 }
 
 void DataSpace::retry_later() {
-  if (retry_timer_ == 0) retry_timer_ = reactor_.run_after(kRetryMs, [this] { retry_space(); });
+  if (retry_timer_ == 0) retry_timer_ = reactor_.run_after(kRetryTime, [this] { retry_space(); });
 }
 
 void DataSpace::retry_space() {
@@ -95,7 +95,7 @@ void DataSpace::give_back(const Extent& extent) {
   const Result<uint64_t> hole = file_.first_hole(extent.offset());
   if (hole.ok() && hole.value() < extent.offset() + extent.bytes() &&
       !file_.write_at(extent.offset(), AlignedBuffer(extent.bytes()).span()).ok()) {
-    reactor_.run_after(kRetryMs, lifetime_.guard([this, extent] { give_back(extent); }));
+    reactor_.run_after(kRetryTime, lifetime_.guard([this, extent] { give_back(extent); }));
     return;
   }
   extents_.release(extent);
@@ -197,7 +197,7 @@ void DataSpace::watch_room() {
 }
 
 void DataSpace::shrink_after(int64_t ms, uint64_t least_blocks) {
-  shrink_timer_ = reactor_.run_after(ms, [this, least_blocks] {
+  shrink_timer_ = reactor_.run_after(from_ms(ms), [this, least_blocks] {
     shrink_timer_ = 0;
     shrink(least_blocks);
   });

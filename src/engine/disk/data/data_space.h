@@ -3,7 +3,7 @@
 //
 // The file grows ahead of what is needed, by `grow_bytes`, which stay in reserve when it cannot
 // grow any more: out_of_space() then asks the owner to add nothing, while checkpoints go on and
-// free what was deleted. If even the reserve ends, writes wait and are tried again each kRetryMs.
+// free what was deleted. If even the reserve ends, writes wait and are tried again each kRetryTime.
 // Room at the end of the file that nothing has used for a while goes back to the file system.
 //
 // Invariant: a block is free only when no superblock (G2), no log and no sweep can name it.
@@ -13,6 +13,7 @@
 #include <deque>
 #include <set>
 
+#include "base/clock.h"
 #include "base/lifetime.h"
 #include "engine/disk/data/extents.h"
 #include "engine/disk/store_files.h"
@@ -21,7 +22,7 @@ namespace holdfast::disk {
 
 class DataSpace {
  public:
-  static constexpr int64_t kRetryMs = 500;
+  static constexpr Duration kRetryTime = 500ms;
   static constexpr int64_t kShrinkMs = 3000;
 
   // Keeps the blocks of a segment from being used again, while sweeps have yet to read them.
@@ -123,7 +124,7 @@ class DataSpace {
   bool forget_paid_ = false;     // as soon as the log is: that checkpoint has ended
   uint64_t too_many_blocks_ = UINT64_MAX;  // the file could not grow by so many lately
   bool out_of_space_ = false;
-  bool try_checkpoint_ = false;  // out of space for kRetryMs since the last checkpoint
+  bool try_checkpoint_ = false;  // out of space for kRetryTime since the last checkpoint
   Lifetime lifetime_;
 };
 

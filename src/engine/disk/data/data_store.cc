@@ -328,7 +328,7 @@ void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
                               --in_flight_;
                               in_flight_bytes_ -= bytes;
                               if (auto waiting = being_written_.extract(extent.block)) {
-                                for (const Task& task : waiting.mapped()) task();
+                                for (Task& task : waiting.mapped()) task();
                               }
                               written(status);
                             });

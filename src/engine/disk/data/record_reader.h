@@ -24,7 +24,7 @@ void check_records(const StoreUuid& uuid, const Segment& segment, std::span<char
 
 // As Engine::begin_sweep (record_sweep.cc).
 std::unique_ptr<RecordSweep> begin_sweep(StoreFiles& files, DataSpace& space, const DataStore& data,
-                                         const Task& arrived);
+                                         Task arrived);
 
 class RecordReader {
  public:

@@ -63,7 +63,7 @@ class Sweep final : public RecordSweep {
   StoreFiles& files_;
   DataSpace& space_;
   const DataStore& data_;
-  const Task arrived_;
+  Task arrived_;
   std::map<uint64_t, Wanted> wanted_;  // by first block
   std::deque<Piece> pieces_;
   uint64_t asked_bytes_ = 0;
@@ -160,8 +160,9 @@ void Sweep::pop() {
 
 // On a full device, the first delete would make a sweep fail.
 std::unique_ptr<RecordSweep> begin_sweep(StoreFiles& files, DataSpace& space, const DataStore& data,
-                                         const Task& arrived) {
-  return space.out_of_space() ? nullptr : std::make_unique<Sweep>(files, space, data, arrived);
+                                         Task arrived) {
+  return space.out_of_space() ? nullptr
+                              : std::make_unique<Sweep>(files, space, data, std::move(arrived));
 }
 
 }  // namespace holdfast::disk

@@ -183,15 +183,15 @@ void LogAppender::when_logged(uint64_t groups, Task task) {
 }
 
 void LogAppender::run_next() {
-  const Task next = std::move(after_log_.front().second);
+  Task next = std::move(after_log_.front().second);
   after_log_.pop_front();
   next();
 }
 
 void LogAppender::watch_log() {
-  constexpr int64_t kLookMs = 10;
+  constexpr Duration kLookInterval = 10ms;
   if (after_log_.empty() || timer_ != 0) return;
-  timer_ = files_.reactor.run_after(kLookMs, [this] {
+  timer_ = files_.reactor.run_after(kLookInterval, [this] {
     timer_ = 0;
     end_standstill();
     watch_log();

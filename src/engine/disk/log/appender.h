@@ -82,7 +82,7 @@ class LogAppender {
   LogOverflow& overflow_;
   ShardLogs& logs_;
   const bool wait_for_media_;
-  const Task crowded_;
+  Task crowded_;
   std::unique_ptr<Wal> wal_;
   std::optional<WalGrowth> growth_;
   uint64_t ring_blocks_ = 0;

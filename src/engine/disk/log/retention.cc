@@ -12,7 +12,7 @@ constexpr uint64_t kMovedBytes = 1 << 20;
 constexpr size_t kMaxRetiredGroups = 150'000;
 constexpr size_t kMostPieces = 40;         // their records and the truncation fit into one block
 constexpr uint64_t kPieceBytes = 1 << 20;  // at least; to read any entry, all of its piece is read
-constexpr int64_t kIdleNs = kNsPerSecond;
+constexpr Duration kIdleTime = 1s;
 constexpr ShardId kNobody = UINT32_MAX;  // whose checkpoint changes nothing but the superblock
 
 }  // namespace
@@ -140,9 +140,9 @@ void LogRetention::try_again() {
 }
 
 void LogRetention::make_room_soon() {
-  constexpr int64_t kSoonMs = 5;
+  constexpr Duration kSoonTime = 5ms;
   if (timer_ != 0 || !appender_.is_crowded()) return;
-  timer_ = files_.reactor.run_after(kSoonMs, [this] {
+  timer_ = files_.reactor.run_after(kSoonTime, [this] {
     timer_ = 0;
     make_room();
   });
@@ -184,7 +184,7 @@ const LoggedGroup* LogRetention::last_to_carry(ShardId shard, const ShardLog& lo
   if (!last.placed()) return nullptr;
   const bool overtaken = last.at.batch.block + appender_.ring_blocks() / 4 < end;
   const bool idle =
-      appender_.wants_pause() && files_.reactor.clock().mono_ns() - log.active_ns >= kIdleNs;
+      appender_.wants_pause() && files_.reactor.clock().mono() - log.active_at >= kIdleTime;
   return overtaken || idle ? &last : nullptr;
 }
 

@@ -227,13 +227,13 @@ void ShardLogs::count_retired(ShardId shard) {
 
 void ShardLogs::note_activity(ShardId shard) {
   const auto log = logs_.find(shard);
-  if (log != logs_.end()) log->second.active_ns = clock_.mono_ns();
+  if (log != logs_.end()) log->second.active_at = clock_.mono();
 }
 
 void ShardLogs::note_change(ShardId shard) {
   const auto log = logs_.find(shard);
   if (log == logs_.end()) return;
-  log->second.active_ns = clock_.mono_ns();
+  log->second.active_at = clock_.mono();
   log->second.version = ++changes_;
 }
 

@@ -7,6 +7,7 @@
 // newest.
 #pragma once
 
+#include "base/clock.h"
 #include "base/held_memory.h"
 #include "engine/disk/data/data_space.h"
 #include "engine/disk/logged_record.h"
@@ -59,8 +60,8 @@ class ShardLog {
   // log on the device names it.
   const LoggedRecord* record_of(const RecordKey& key, Seq seq, bool on_device) const;
 
-  int64_t active_ns = 0;  // when the shard last logged something, or worked at a checkpoint
-  uint64_t version = 0;   // see ShardLogs::note_change()
+  MonoTime active_at = {};  // when the shard last logged something, or worked at a checkpoint
+  uint64_t version = 0;     // see ShardLogs::note_change()
 
  private:
   std::deque<LoggedGroup> groups_;

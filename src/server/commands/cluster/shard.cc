@@ -53,8 +53,8 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
   const ServerHooks& hooks = c.server.hooks();
   const GroupPeer link = self ? GroupPeer() : hooks.group_peer(member.node);
   const bool connected = link.up && link.member == member;
-  const int64_t now_ns = c.server.clock().boot_ns();
-  const bool heard = peer != peers.end() && peer->heard_ns > 0;
+  const BootTime now = c.server.clock().boot();
+  const bool heard = peer != peers.end() && peer->heard_at > BootTime();
   const Facts facts{c.reply};
   c.reply.map(13);
   facts.number("node", member.node);
@@ -65,7 +65,7 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
   facts.number("next", self ? core.last().seq + 1 : peer != peers.end() ? peer->next : 0);
   facts.number("durable", self ? core.durable() : peer != peers.end() ? peer->durable : 0);
   c.reply.bulk("heard_ms");
-  c.reply.integer(self ? 0 : heard ? (now_ns - peer->heard_ns) / 1'000'000 : -1);
+  c.reply.integer(self ? 0 : heard ? (now - peer->heard_at) / 1ms : -1);
   facts.number("connected", self || connected ? 1 : 0);
   facts.number("bytes_in", link.bytes_in);
   facts.number("bytes_out", link.bytes_out);

@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kIndexSliceNs = 500'000;
+constexpr Duration kIndexSlice = 500us;
 constexpr size_t kExpiredInStep = 128, kHiddenBytesInStep = 256 << 10;
 
 // While writers wait for memory to be freed, so does a build.
@@ -66,11 +66,11 @@ IndexCall::IndexCall(CommandContext& c, int64_t timeout_ms)
     : c_(c),
       clock_(c.server.clock()),
       timeout_ms_(timeout_ms),
-      began_ns_(clock_.mono_ns()),
+      began_at_(clock_.mono()),
       progress_(static_cast<IndexProgress*>(c.origin.request.progress.release())) {
   if (progress_ != nullptr) return;
   progress_ = std::make_unique<IndexProgress>();
-  progress_->began_ns = began_ns_;
+  progress_->began_at = began_at_;
 }
 
 bool IndexCall::open(const std::function<std::string()>& missing, uint16_t key_flags) {
@@ -92,7 +92,7 @@ bool IndexCall::open(const std::function<std::string()>& missing, uint16_t key_f
     }
     sources_.push_back({index, std::move(slots)});
   }
-  began_ns_ = clock_.mono_ns();  // Going through the slots must not use up the slice.
+  began_at_ = clock_.mono();  // Going through the slots must not use up the slice.
   return may_use_index(c_, *sources_[0].index->definition(), key_flags);
 }
 
@@ -110,25 +110,25 @@ void IndexCall::observe() {
 // --- time ---
 
 void IndexCall::check_time() const {
-  if (clock_.mono_ns() - progress_->began_ns > timeout_ms_ * 1'000'000) throw TimedOut();
+  if (clock_.mono() - progress_->began_at > from_ms(timeout_ms_)) throw TimedOut();
 }
 
 // In the simulation, work takes no time. There a call gets one more step after each pause, so that
 // it meets the writes of others and yet comes to an end.
 bool IndexCall::pauses() {
   check_time();
-  const int64_t took_ns = clock_.mono_ns() - began_ns_;
-  const bool over = took_ns == 0 ? ++steps_ > progress_->pauses + 1 : took_ns >= kIndexSliceNs;
+  const Duration took = clock_.mono() - began_at_;
+  const bool over = took == 0s ? ++steps_ > progress_->pauses + 1 : took >= kIndexSlice;
   if (!over || !may_pause()) return false;
-  pause_in_line(took_ns == 0 ? 1 : 0);
+  pause_in_line(took == 0s ? 1 : 0);
   return true;
 }
 
 void IndexCall::pause_in_line(int64_t least_ms) {
   std::optional<PlaceInLine>& place = progress_->place;
   if (!place) place.emplace(c_.server.indexing().paused_calls, c_.origin.waker());
-  const int64_t left_ms = timeout_ms_ - (clock_.mono_ns() - progress_->began_ns) / kNsPerMs;
-  const int64_t rest_ms = 8 * kIndexSliceNs * (place->length() - 1) / kNsPerMs;
+  const int64_t left_ms = timeout_ms_ - (clock_.mono() - progress_->began_at) / 1ms;
+  const int64_t rest_ms = 8 * kIndexSlice * (place->length() - 1) / 1ms;
   pause(!place->is_first() ? std::min(rest_ms, left_ms + 1) : least_ms);
 }
 

@@ -18,6 +18,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/clock.h"
 #include "search/aggregate/aggregator.h"
 #include "search/search.h"
 #include "server/commands/documents/place_in_line.h"
@@ -40,7 +41,7 @@ struct KeyWalk {
 
 struct IndexProgress : CallProgress {
   std::optional<PlaceInLine> place;
-  int64_t began_ns = 0;
+  MonoTime began_at = {};
   uint32_t pauses = 0;
   // The arguments may be long, so they are parsed only once.
   std::shared_ptr<search::Request> request;
@@ -104,7 +105,7 @@ class IndexCall {
   CommandContext& c_;
   Clock& clock_;
   const int64_t timeout_ms_;
-  int64_t began_ns_;  // of this slice
+  MonoTime began_at_;  // of this slice
   uint32_t steps_ = 0;
   std::unique_ptr<IndexProgress> progress_;
   std::vector<Shard*> shards_;
