@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-constexpr Duration kWeighTime = 1s;
+constexpr Duration kWeighInterval = 1s;
 // A primary that reports weights at all does so within this time.
 constexpr Duration kReportsTime = 3s;
 constexpr int64_t kLastingWindows = 3;
@@ -187,7 +187,7 @@ std::vector<BalanceStep> Balancer::left_of_plan(const ClusterMap& map) const {
 
 std::optional<ShardOrder> Balancer::look(const ClusterMap& map, BootTime now) {
   if (!map.balances) drop_plan();
-  if (!map.balances || now - looked_at_ < kWeighTime) return {};
+  if (!map.balances || now - looked_at_ < kWeighInterval) return {};
   looked_at_ = now;
   const Survey seen = survey(map);
   by_count_ = counts_slots(seen, now);
@@ -202,7 +202,7 @@ std::optional<ShardOrder> Balancer::look(const ClusterMap& map, BootTime now) {
     return {};
   }
   if (!uneven_since_) uneven_since_ = now;
-  const bool lasted = now - *uneven_since_ >= kLastingWindows * options_.window_s * kWeighTime;
+  const bool lasted = now - *uneven_since_ >= kLastingWindows * options_.window_s * 1s;
   // A plan for size weighs the load too, or it could send a busy slot where it cannot stay.
   if (!lasted && steps_for(map, seen, false).empty()) return {};
   uneven_since_.reset();

@@ -6,7 +6,7 @@
 namespace holdfast {
 
 bool ClusterCore::keeps_data_already() const {
-  return std::ranges::any_of(nodes_, [](const auto& each) {
+  return std::ranges::any_of(nodes_.all(), [](const auto& each) {
     return std::ranges::any_of(each.second.report.replicas, [](const ReplicaReport& replica) {
       return replica.last > 0 || replica.epoch > 0;
     });
@@ -20,7 +20,7 @@ bool ClusterCore::take_in_single() {
   Epoch promised = 1;  // which a single server leads
   for (const NodeRecord& node : wished_.nodes) {
     const Member member{node.id, node.store};
-    const ReplicaReport* replica = replica_report(member, 1);
+    const ReplicaReport* replica = nodes_.replica(member, 1);
     if (replica == nullptr || replica->last == 0) continue;
     if ((replica->epoch != 0 && !replica->single) || !fresh(member)) continue;
     singles.push_back(member);
@@ -33,7 +33,7 @@ bool ClusterCore::take_in_single() {
           "other with an empty data.dir");
     return true;
   }
-  const uint64_t identity = nodes_.at(singles[0].node).identity;
+  const uint64_t identity = nodes_.find(singles[0].node)->identity;
   if (!options_.begins_with(identity)) {
     waits(of_node(singles[0].node) + ": " + std::string(kAwaitsFoundingWithData));
     return true;

@@ -26,9 +26,9 @@ bool has(const std::vector<Member>& members, const Member& member) {
 // The learner has all that there was when it was first looked at, and nearly all that came since.
 bool ClusterCore::has_caught_up(const ClusterShard& shard, Shard& state) const {
   const View& view = shard.record.active;
-  const ReplicaReport* leads = replica_report(view.primary, shard.id);
+  const ReplicaReport* leads = nodes_.replica(view.primary, shard.id);
   const ReplicaReport* learns =
-      fresh(shard.learner) ? replica_report(shard.learner, shard.id) : nullptr;
+      fresh(shard.learner) ? nodes_.replica(shard.learner, shard.id) : nullptr;
   if (leads == nullptr || learns == nullptr) return false;
   if (state.learner != shard.learner) {
     state.learner = shard.learner;
@@ -80,7 +80,8 @@ bool ClusterCore::learners_on_their_way() {
     members.push_back(learner);
     const NodeRecord* node = map_.node(learner.node);
     const bool there = node != nullptr && node->store == learner.store &&
-                       !steps_back(node->state) && alive(learner.node, options_.replace_after);
+                       !steps_back(node->state) &&
+                       nodes_.silence(learner.node, now_) < options_.replace_after;
     ClusterShard* wished = wished_.shard(shard.id);
     const bool stays = (there && has(copies_.keep(shard, members), learner)) ||
                        !shards_[shard.id].change->idle() || wished == nullptr ||
@@ -130,8 +131,8 @@ void ClusterCore::move_copies(Actions* actions) {
         state.change->idle() && shard.record.active.epoch != 0 && wished_.shard(shard.id) &&
         std::ranges::all_of(members, [this](const Member& member) { return fresh(member); });
     if (!whole) busy.insert(shard.id);
-    const BootTime last_time = std::max(state.since, state.handover_asked_at);
-    if (!whole || now_ - last_time < kCalmTime) resting.insert(shard.id);
+    const BootTime last_at = std::max(state.since, state.handover_asked_at);
+    if (!whole || now_ - last_at < kCalmTime) resting.insert(shard.id);
   }
   const std::vector<Member> able = able_nodes();
   if (const auto copy = copies_.next_copy(map_, able, busy)) {

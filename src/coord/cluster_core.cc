@@ -49,7 +49,7 @@ ClusterCore::ClusterCore(const Options& options)
 
 void ClusterCore::lead(ClusterMap map, BootTime now, Actions* actions) {
   passed(now);
-  led_since_ = now;
+  nodes_.listen_from(now);
   leading_ = true;
   map_ = wished_ = std::move(map);
   proposing_ = dirty_ = recovering_ = false;
@@ -100,11 +100,7 @@ void ClusterCore::passed(BootTime now) {
   const Duration passed = now - std::exchange(now_, now);
   if (passed <= ReplicaCore::kAsleepTime) return;
   const Duration slept = passed - ReplicaCore::kCountedOfSleep;
-  led_since_ += slept;
-  for (auto& [id, node] : nodes_) {
-    node.heard_at += slept;
-    if (node.lost_at != BootTime()) node.lost_at += slept;
-  }
+  nodes_.excuse(slept);
   // The message that activates a view may not have left before the coordinator slept.
   for (auto& [id, shard] : shards_) shard.since += slept;
 }
@@ -112,16 +108,12 @@ void ClusterCore::passed(BootTime now) {
 void ClusterCore::report(const Member& from, const NodeReport& report, BootTime now,
                          Actions* actions, uint64_t identity) {
   passed(now);
-  Node heard{from, report, now, {}, identity};
+  Node heard{from, report, identity, now};
   if (is_stranger(heard)) {
     strangers_[from.node] = std::move(heard);
     return;
   }
-  Node& node = nodes_[from.node];
-  heard.reported_at = node.reported_at;
-  std::shift_right(heard.reported_at.begin(), heard.reported_at.end(), 1);
-  heard.reported_at.front() = now;
-  node = std::move(heard);
+  const Node& node = nodes_.note(std::move(heard));
   if (!leading_) return;
   note_node(from.node, node);
   propose(actions);
@@ -129,14 +121,12 @@ void ClusterCore::report(const Member& from, const NodeReport& report, BootTime 
 
 void ClusterCore::busy(const Member& from, BootTime now) {
   passed(now);
-  const auto found = nodes_.find(from.node);
-  if (found != nodes_.end() && found->second.member == from) found->second.heard_at = now;
+  nodes_.note_busy(from, now);
 }
 
 void ClusterCore::link_lost(NodeId node, BootTime now) {
   passed(now);
-  const auto found = nodes_.find(node);
-  if (found != nodes_.end()) found->second.lost_at = now;
+  nodes_.note_link_lost(node, now);
 }
 
 void ClusterCore::receive(const Message& message, BootTime now, Actions* actions) {
@@ -198,18 +188,18 @@ void ClusterCore::decided(BootTime now, Actions* actions) {
 
 void ClusterCore::tick(BootTime now, Actions* actions) {
   passed(now);
-  watch();
+  watch_.tick(map_, nodes_, now);
   if (!leading_) return moves_.watch(map_, now_);
   waits_for_.clear();
   forget_strangers();
   ask_for_maps(actions);
-  for (const auto& [id, heard] : nodes_) note_node(id, heard);
+  for (const auto& [id, heard] : nodes_.all()) note_node(id, heard);
   bootstrap();
   keep_identity();
   for (const ClusterShard& shard : map_.shards) {
     Shard& state = shards_[shard.id];
     const View& forming = state.change->record().forming;
-    const ReplicaReport* candidate = replica_report(forming.primary, shard.id);
+    const ReplicaReport* candidate = nodes_.replica(forming.primary, shard.id);
     const bool alive = fresh(forming.primary) && candidate != nullptr &&
                        candidate->role == Role::kCandidate && candidate->epoch == forming.epoch;
     ViewChange::Actions done;
@@ -266,55 +256,13 @@ void ClusterCore::end_shards() {
 
 // --- what nodes are ---
 
-bool ClusterCore::alive(NodeId node, Duration within) const { return silence(node, now_) < within; }
-
-Duration ClusterCore::silence(NodeId node, BootTime now) const {
-  const auto found = nodes_.find(node);
-  const BootTime heard = found == nodes_.end() ? led_since_ : found->second.heard_at;
-  return now - std::max(heard, led_since_);
-}
-
 // It reported lately, with the store that the member has, and is of this cluster.
 bool ClusterCore::fresh(const Member& member) const {
-  const auto found = nodes_.find(member.node);
-  if (found == nodes_.end() || gone(member.node)) return false;
-  if (found->second.report.revision > map_.revision) return false;
-  if (found->second.member != member && !mutant(Mutant::kCountAnyStore)) return false;
-  return alive(member.node, options_.suspect_after);
-}
-
-// How many of those who report themselves cannot reach it.
-int64_t ClusterCore::missed_by(NodeId node, BootTime now) const {
-  return std::ranges::count_if(nodes_, [&](const auto& each) {
-    const auto& suspects = each.second.report.suspects;
-    return each.first != node && silence(each.first, now) < options_.suspect_after &&
-           std::ranges::find(suspects, node) != suspects.end();
-  });
-}
-
-int64_t ClusterCore::failure_reports(NodeId node, BootTime now) const {
-  const bool silent = silence(node, now) >= options_.suspect_after;
-  return missed_by(node, now) + (silent ? 1 : 0);
-}
-
-// Its connection broke, and it did not come back.
-bool ClusterCore::gone(NodeId node) const {
-  const auto found = nodes_.find(node);
-  return found != nodes_.end() && found->second.lost_at != BootTime() &&
-         now_ - found->second.lost_at >= options_.lost_after;
-}
-
-const ReplicaReport* ClusterCore::replica_report(const Member& member, ShardId shard) const {
-  const auto found = nodes_.find(member.node);
-  if (found == nodes_.end() || found->second.member != member) return nullptr;
-  const auto& replicas = found->second.report.replicas;
-  const auto at = std::ranges::find(replicas, shard, &ReplicaReport::shard);
-  return at == replicas.end() ? nullptr : &*at;
-}
-
-const NodeReport* ClusterCore::last_report(NodeId node) const {
-  const auto found = nodes_.find(node);
-  return found == nodes_.end() ? nullptr : &found->second.report;
+  const Node* found = nodes_.find(member.node);
+  if (found == nullptr || nodes_.is_gone(member.node, now_)) return false;
+  if (found->report.revision > map_.revision) return false;
+  if (found->member != member && !mutant(Mutant::kCountAnyStore)) return false;
+  return !nodes_.is_suspect(member.node, now_);
 }
 
 // What a report says of the node itself.
@@ -324,13 +272,13 @@ void ClusterCore::note_node(NodeId id, const Node& heard) {
   if (wished_.shards.empty() && has_copies(heard.report)) return;  // it may turn out to be one
   NodeRecord* known = wished_.node(id);
   if (known == nullptr) {
-    if (now_ - heard.heard_at >= options_.down_time) return;  // long ago, and forgotten meanwhile
+    if (nodes_.is_stale(heard, now_)) return;  // long ago, and forgotten meanwhile
     if (options_.is_retired(id, heard.report.resp_address)) return;
     const auto at = std::ranges::find_if(wished_.nodes, [&](const auto& n) { return n.id > id; });
     known = &*wished_.nodes.insert(at, NodeRecord{});
     known->id = id;
   }
-  NodeState state = alive(id, options_.down_time) ? NodeState::kUp : NodeState::kDown;
+  NodeState state = !nodes_.is_down(id, now_) ? NodeState::kUp : NodeState::kDown;
   if (steps_back(known->state)) state = known->state;
   const bool same = known->store == heard.member.store && known->state == state &&
                     known->address == heard.report.address &&
@@ -350,17 +298,18 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   if (view.epoch == 0) return "its first view";
   if (shard.record.allocated > view.epoch) return "a change was not finished";
   if (!fresh(primary)) return of_node(primary.node) + " does not report";
-  if (!alive(primary.node, options_.unreached_after) && missed_by(primary.node, now_) > 0) {
+  if (nodes_.silence(primary.node, now_) >= options_.unreached_after &&
+      nodes_.missed_by(primary.node, now_) > 0) {
     return of_node(primary.node) + " is not reached by others, and does not report";
   }
-  const ReplicaReport* replica = replica_report(primary, shard.id);
+  const ReplicaReport* replica = nodes_.replica(primary, shard.id);
   if (replica != nullptr && replica->stalled) return of_node(primary.node) + "'s device stalls";
   // A report from before the view had time to settle says nothing against it. Time alone does not
   // prove that the node has run: one whose thread was held may report before it reads what came
   // meanwhile. So several reports must have arrived since the activation.
   const auto is_current = [&](const Member& member) {
     if (!fresh(member)) return false;
-    const auto& reported_at = nodes_.at(member.node).reported_at;
+    const auto& reported_at = nodes_.find(member.node)->reported_at;
     return reported_at.back() >= state.since && reported_at.front() - state.since >= kSettleTime;
   };
   if (!is_current(primary)) return {};
@@ -372,7 +321,7 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   }
   uint32_t deaf = 0;
   for (const Member& member : view.members) {
-    const ReplicaReport* other = replica_report(member, shard.id);
+    const ReplicaReport* other = nodes_.replica(member, shard.id);
     if (member != primary && other != nullptr && is_current(member) && !other->hears_leader) ++deaf;
   }
   return deaf >= view.fence_quorum() ? "nobody hears " + of_node(primary.node) : std::string();
@@ -381,7 +330,7 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
 // The last report of a node counts even after the node has gone.
 void ClusterCore::note_commits(const ClusterShard& shard, Shard& state) {
   for (const Member& member : shard.record.active.members) {
-    const ReplicaReport* report = replica_report(member, shard.id);
+    const ReplicaReport* report = nodes_.replica(member, shard.id);
     state.change->note_commit(member, report == nullptr ? 0 : report->committed);
   }
 }
@@ -393,12 +342,12 @@ bool ClusterCore::hasty(Shard& state) const {
   }
   if (state.changes.size() <= options_.hasty_changes) return false;
   const size_t more = std::min<size_t>(state.changes.size() - options_.hasty_changes, 5);
-  return now_ - state.changes.back() < (int64_t{500'000'000} << more);
+  return now_ - state.changes.back() < 500ms * (1 << more);
 }
 
 void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* actions) {
   const View& view = shard.record.active;
-  const ReplicaReport* leads = replica_report(view.primary, shard.id);
+  const ReplicaReport* leads = nodes_.replica(view.primary, shard.id);
   if (leads == nullptr || leads->accepting) state.accepted_at = now_;
   const std::string why = suspicion(shard, state);
   if (!why.empty()) {
@@ -411,7 +360,7 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
     }
     // A new view could not begin, whereas the primary of this one still answers reads.
     const auto has_room = [&](const Member& member) {
-      const ReplicaReport* report = replica_report(member, shard.id);
+      const ReplicaReport* report = nodes_.replica(member, shard.id);
       return fresh(member) &&
              !(report != nullptr && report->stalled && ranks_.told(member.node).full);
     };
@@ -420,7 +369,7 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
         std::cmp_less(std::ranges::count_if(view.members, has_room), view.write_quorum)) {
       return waits(of_shard(shard.id) + ": " + why + "; the disks of its replicas are full");
     }
-    if (!gone(view.primary.node) && hasty(state)) return;
+    if (!nodes_.is_gone(view.primary.node, now_) && hasty(state)) return;
     state.changes.push_back(now_);
     const auto rank = [this](const Member& member) { return ranks_.of(member.node); };
     const Member preferred = view.epoch == 0 ? std::ranges::min(view.members, {}, rank)
@@ -456,7 +405,8 @@ Member ClusterCore::ranks_before_primary(const ClusterShard& shard) const {
   ClusterShard fit;
   fit.id = shard.id;
   for (const Member& member : shard.record.active.members) {
-    if (ranks_.wants_lead(member.node, shard.primary().node) && fault_of(shard, member).empty()) {
+    if (ranks_.wants_lead(member.node, shard.primary().node) &&
+        watch_.fault_of(nodes_, shard, member).empty()) {
       fit.record.active.members.push_back(member);
     }
   }
@@ -467,11 +417,11 @@ Member ClusterCore::ranks_before_primary(const ClusterShard& shard) const {
 bool ClusterCore::replace_missing(const ClusterShard& shard, Shard& state, Actions* actions) {
   const View& view = shard.record.active;
   for (const Member& member : view.members) {
-    const auto found = nodes_.find(member.node);
-    const bool other_store = found != nodes_.end() && found->second.member != member &&
-                             fresh(found->second.member) && !mutant(Mutant::kCountAnyStore);
-    if (!other_store && alive(member.node, options_.replace_after)) continue;
-    const Member instead = other_store ? found->second.member : choose_replacement(shard, member);
+    const Node* found = nodes_.find(member.node);
+    const bool other_store = found != nullptr && found->member != member && fresh(found->member) &&
+                             !mutant(Mutant::kCountAnyStore);
+    if (!other_store && nodes_.silence(member.node, now_) < options_.replace_after) continue;
+    const Member instead = other_store ? found->member : choose_replacement(shard, member);
     if (!instead.valid() || has_copy_of_past_era(instead.node) || hasty(state)) continue;
     state.changes.push_back(now_);
     std::vector<Member> members = view.members;
@@ -538,7 +488,7 @@ void ClusterCore::begin(const ClusterShard& shard, Shard& state, std::vector<Mem
   // next primary sent its log instead, the learner's node would have to restart. So the copy is
   // dropped now, and planned again afterwards.
   Member& learner = wished_.shard(shard.id)->learner;
-  const ReplicaReport* learns = replica_report(learner, shard.id);
+  const ReplicaReport* learns = nodes_.replica(learner, shard.id);
   const bool empty = learns == nullptr || learns->committed == 0;
   if (empty && std::ranges::find(members, learner) == members.end()) learner = {};
   const uint32_t quorum = majority(members.size());

@@ -17,7 +17,6 @@
 // Time: as in replica_core.h. Threads: the owner's.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -32,8 +31,10 @@
 #include "base/problem.h"
 #include "coord/balancer.h"
 #include "coord/cluster_moves.h"
+#include "coord/cluster_watch.h"
 #include "coord/copies_planner.h"
 #include "coord/names.h"
+#include "coord/node_reports.h"
 #include "coord/view_change.h"
 #include "replica/cluster_map.h"
 #include "replica/consensus/message.h"
@@ -49,16 +50,10 @@ inline constexpr std::string_view kAwaitsFoundingWithData =
 
 class ClusterCore {
  public:
-  struct Options {
-    uint32_t shards = 1;             // of a new cluster
-    uint32_t replicas = 3;           //
-    uint32_t first_nodes = 0;        // storage nodes that it waits for; 0: `replicas`
-    Duration suspect_after = 250ms;  // a primary that was not heard from for so long
-    // Its connection broke, or others cannot reach it, and it did not report within this time.
-    Duration lost_after = 60ms;
-    Duration unreached_after = 120ms;
-    Duration down_time = 1s;       // a node that was not heard from is marked so
-    Duration replace_after = 30s;  // so long after that its copies are made elsewhere
+  struct Options : SilenceLimits {
+    uint32_t shards = 1;       // of a new cluster
+    uint32_t replicas = 3;     //
+    uint32_t first_nodes = 0;  // storage nodes that it waits for; 0: `replicas`
     // More view changes of a shard than this within a minute: the next ones wait, a second at
     // first, then twice as long each. Not where the primary's process is gone for certain.
     size_t hasty_changes = 3;
@@ -145,6 +140,7 @@ class ClusterCore {
 
   const ClusterMap& map() const { return map_; }
   const ClusterMoves& moves() const { return moves_; }
+  const NodeReports& nodes() const { return nodes_; }
   const Balancer& balancer() const { return balancer_; }
   // What does not go on, and why; empty: everything does. For operators.
   const std::string& waits_for() const { return waits_for_; }
@@ -152,24 +148,9 @@ class ClusterCore {
   // Further problems, which only an operator's decision can end.
   void tell_of_strangers(BootTime now, std::vector<Problem>* found) const;
   void tell_of_lost_shards(BootTime now, std::vector<Problem>* found) const;
-  // Null: it has not reported.
-  const NodeReport* last_report(NodeId node) const;
-  // Since when it was not heard from; negative: never.
-  Duration silence(NodeId node, BootTime now) const;
-  // Of those who report lately, how many say that they do not reach the node; and one more if this
-  // coordinator does not hear it.
-  int64_t failure_reports(NodeId node, BootTime now) const;
 
  private:
-  struct Node {
-    Member member;
-    NodeReport report;
-    BootTime heard_at = {};
-    BootTime lost_at = {};  // the connection broke then; 0: it did not since the last report
-    uint64_t identity = 0;
-    // When its last reports arrived, newest first. Unlike `heard_at`, nothing else moves these.
-    std::array<BootTime, 5> reported_at = {};
-  };
+  using Node = NodeReports::Node;
   struct Shard {
     std::unique_ptr<ViewChange> change;
     BootTime since = {};              // of the last activation
@@ -185,18 +166,8 @@ class ClusterCore {
     Probation better;  // of a member that ranks before the primary
   };
 
-  struct Doubt {
-    int looks = 0;             // that found it
-    int spare_looks = 0;       // it is forgotten when more than these have not found it
-    std::string gateway_text;  // a gateway's doubt is shown even between its reports of it
-  };
-
   void passed(BootTime now);
-  bool alive(NodeId node, Duration within) const;
   bool fresh(const Member& member) const;
-  int64_t missed_by(NodeId node, BootTime now) const;
-  bool gone(NodeId node) const;
-  const ReplicaReport* replica_report(const Member& member, ShardId shard) const;
   // Why the shard needs another primary; empty: it does not.
   std::string suspicion(const ClusterShard& shard, const Shard& state) const;
   bool hasty(Shard& state) const;
@@ -233,15 +204,6 @@ class ClusterCore {
   void reshape(const ShardOrder& order);
   void end_shards();
   Status may_finish_upgrade() const;
-  // cluster_watch.cc
-  bool is_cut(NodeId one, NodeId other) const;
-  // Why that copy could not help to commit a write now; empty: it could.
-  std::string fault_of(const ClusterShard& shard, const Member& member) const;
-  uint32_t copies_without(const ClusterShard& shard, NodeId node, BootTime now) const;
-  std::vector<Problem> doubts(BootTime now) const;
-  std::vector<Problem> gateway_doubts(BootTime now) const;
-  void watch();
-  void add_lasting_doubts(BootTime now, std::vector<Problem>* found) const;
   // cluster_copies.cc
   bool change_members(const ClusterShard& shard, Shard& state, Actions* actions);
   bool has_caught_up(const ClusterShard& shard, Shard& state) const;
@@ -252,7 +214,6 @@ class ClusterCore {
   bool keeps_data_already() const;
   bool take_in_single();
   // cluster_recovery.cc
-  uint64_t newest_reported() const;
   bool reports(NodeId node) const;
   bool has_lost_its_map() const;
   void ask_for_maps(Actions* actions);
@@ -278,7 +239,6 @@ class ClusterCore {
   Balancer balancer_;
   bool leading_ = false;
   BootTime now_;
-  BootTime led_since_;
   ClusterMap map_;       // committed
   ClusterMap wished_;    // what the next proposal is
   ClusterMap proposed_;  // on its way
@@ -289,10 +249,8 @@ class ClusterCore {
   std::vector<ShardId> deciding_;        // whose records are in the proposal on its way
   std::vector<ShardId> wants_decision_;  // whose are in wished_
   std::map<ShardId, Shard> shards_;
-  std::map<NodeId, Node> nodes_;
-  BootTime watched_at_;
-  std::map<ShardId, std::deque<Seq>> committed_;  // at the last few looks, the oldest first
-  std::map<std::string, Doubt> doubts_;           // by the names of their problems
+  NodeReports nodes_{options_};
+  ClusterWatch watch_;
   ClusterMoves moves_;
   CopiesPlanner copies_{ClusterMap{}};  // of map_
   BootTime copies_planned_at_;

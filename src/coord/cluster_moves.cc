@@ -15,7 +15,7 @@ constexpr Duration kRestTime = 10s;
 // What looks the same for so long does not go on.
 constexpr Duration kStuckTime = 10s;
 // All shards are looked through, for the next moves and for what does not go on.
-constexpr Duration kPlanTime = 50ms;
+constexpr Duration kPlanInterval = 50ms;
 
 void give(ClusterMap* map, const SlotSet& slots, ShardId to) {
   for (ClusterShard& shard : map->shards) {
@@ -201,7 +201,7 @@ std::set<ShardId> ClusterMoves::busy_shards(const ClusterMap& map) const {
 }
 
 std::string ClusterMoves::begin_moves(ClusterMap* map, const Balancing& balancing, BootTime now) {
-  if (now - planned_at_ < kPlanTime) return {};
+  if (now - planned_at_ < kPlanInterval) return {};
   planned_at_ = now;
   std::erase_if(rest_until_, [now](const auto& rest) { return rest.second <= now; });
   const bool wanted = map->balances || !map->goals.empty() || lacks_slots(*map) ||
@@ -282,7 +282,7 @@ std::vector<SlotWork> ClusterMoves::look(const ClusterMap& map) const {
 
 // A goal may wait for long for moves of others: it does not go on if there are none.
 void ClusterMoves::watch(const ClusterMap& map, BootTime now) {
-  if (now - watched_at_ < kPlanTime) return;
+  if (now - watched_at_ < kPlanInterval) return;
   watched_at_ = now;
   waits_for_.clear();
   std::map<std::pair<uint64_t, ShardId>, Seen> seen;
@@ -291,8 +291,8 @@ void ClusterMoves::watch(const ClusterMap& map, BootTime now) {
     const auto last = seen_.find(key);
     const bool same = last != seen_.end() && last->second.work == work;
     const BootTime since = same ? last->second.since : now;
-    const BootTime first_time = last != seen_.end() ? last->second.first_time : now;
-    const auto ms = static_cast<uint64_t>((now - first_time) / 1ms);
+    const BootTime first_seen_at = last != seen_.end() ? last->second.first_seen_at : now;
+    const auto ms = static_cast<uint64_t>((now - first_seen_at) / 1ms);
     const uint64_t rate = ms == 0 ? 0 : work.keys_moved * 1000 / ms;
     const bool moves = map.move(work.number) != nullptr;
     if (now - since >= kStuckTime && (moves || map.moves.empty())) {
@@ -303,7 +303,7 @@ void ClusterMoves::watch(const ClusterMap& map, BootTime now) {
       if (!work.waits_for.empty()) why += ": " + work.waits_for;
       add_reason(&waits_for_, why);
     }
-    seen.insert({key, {std::move(work), since, first_time, rate}});
+    seen.insert({key, {std::move(work), since, first_seen_at, rate}});
   }
   seen_ = std::move(seen);
 }

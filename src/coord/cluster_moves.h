@@ -53,7 +53,7 @@ class ClusterMoves {
   struct Seen {
     SlotWork work;
     BootTime since = {};  // it looks like this
-    BootTime first_time = {};
+    BootTime first_seen_at = {};
     uint64_t keys_per_second = 0;
   };
 

@@ -101,7 +101,7 @@ Status ClusterCore::can_stop(NodeId node, BootTime now) const {
     if (!shards_.at(shard.id).change->idle()) {
       return Status::unavailable(of_shard(shard.id) + " changes its view");
     }
-    const uint32_t others = copies_without(shard, node, now);
+    const uint32_t others = watch_.copies_without(nodes_, shard, node, now);
     if (others < view.write_quorum) {
       return Status::unavailable(of_shard(shard.id) + " would have " + std::to_string(others) +
                                  " of the " + std::to_string(view.write_quorum) +
@@ -128,7 +128,7 @@ Status ClusterCore::drain(NodeId node, bool on, BootTime now, Actions* actions) 
 Status ClusterCore::forget(NodeId node, BootTime now, Actions* actions) {
   passed(now);
   if (wished_.node(node) == nullptr) return Status::not_found("no such node");
-  if (alive(node, options_.down_time)) {
+  if (!nodes_.is_down(node, now_)) {
     return Status::unavailable("the node is running, or was a moment ago: stop it first");
   }
   if (Status status = may_propose(); !status.ok()) return status;
@@ -146,7 +146,7 @@ Status ClusterCore::forget(NodeId node, BootTime now, Actions* actions) {
   for (ClusterShard& shard : wished_.shards) {
     if (shard.learner.node == node) shard.learner = {};
   }
-  nodes_.erase(node);
+  nodes_.forget_if([node](const Node& each) { return each.member.node == node; });
   wish(of_node(node) + " is forgotten");
   propose(actions);
   return {};
@@ -179,8 +179,8 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, BootTime now, A
   if (Status status = may_propose(); !status.ok()) return status;
   Places places{able_nodes(), options_.replicas, options_.coordinators, peers_.voters, {}};
   for (const auto& [id, format] : peers_.readable) places.connected.insert(id);
-  for (const auto& [id, heard] : nodes_) {
-    if (alive(id, options_.down_time)) places.connected.insert(id);
+  for (const auto& [id, heard] : nodes_.all()) {
+    if (!nodes_.is_down(id, now)) places.connected.insert(id);
   }
   ClusterMap next = wished_;
   std::string why;
@@ -212,7 +212,7 @@ std::vector<Problem> ClusterCore::problems(BootTime now) const {
   std::vector<Problem> found;
   if (!waits_for_.empty()) found.push_back({"waits", "the cluster waits: " + waits_for_});
   if (map_.shards.empty()) found.push_back({"no slots", "no slots are served yet"});
-  const auto down = [&](NodeId node) { return silence(node, now) >= options_.down_time; };
+  const auto down = [&](NodeId node) { return nodes_.is_down(node, now); };
   for (const NodeRecord& node : map_.nodes) {
     if (!down(node.id)) continue;
     found.push_back({of_node(node.id), of_node(node.id) + " (" + node.resp_address + ") is down"});
@@ -233,20 +233,20 @@ std::vector<Problem> ClusterCore::problems(BootTime now) const {
           {of_shard(shard.id), of_shard(shard.id) + " has no active view: " + std::string(phase)});
     }
     for (const Member& member : shard.record.active.members) {
-      const auto heard = nodes_.find(member.node);
-      if (heard == nodes_.end() || down(member.node)) continue;
-      const ReplicaReport* replica = replica_report(member, shard.id);
+      const Node* heard = nodes_.find(member.node);
+      if (heard == nullptr || down(member.node)) continue;
+      const ReplicaReport* replica = nodes_.replica(member, shard.id);
       const std::string_view wrong =
-          heard->second.member != member ? "is lost: the node has another store now"
-          : replica == nullptr           ? "is not reported"
-          : replica->stalled ? "cannot be written: its device is full, or does not answer"
-                             : "";
+          heard->member != member ? "is lost: the node has another store now"
+          : replica == nullptr    ? "is not reported"
+          : replica->stalled      ? "cannot be written: its device is full, or does not answer"
+                                  : "";
       if (wrong.empty()) continue;
       const std::string copy = of_shard(shard.id) + ": the copy on " + of_node(member.node);
       found.push_back({copy, copy + " " + std::string(wrong)});
     }
   }
-  add_lasting_doubts(now, &found);
+  watch_.add_lasting_doubts(map_, nodes_, now, &found);
   return found;
 }
 

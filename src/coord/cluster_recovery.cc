@@ -18,19 +18,13 @@ constexpr uint64_t kUnseen = 1 << 20;
 
 }  // namespace
 
-uint64_t ClusterCore::newest_reported() const {
-  uint64_t newest = 0;
-  for (const auto& [id, node] : nodes_) newest = std::max(newest, node.report.revision);
-  return newest;
-}
-
 bool ClusterCore::reports(NodeId node) const {
-  return nodes_.contains(node) && alive(node, options_.suspect_after);
+  return nodes_.find(node) != nullptr && !nodes_.is_suspect(node, now_);
 }
 
 // Whatever is decided then could take the place of what the nodes know.
 bool ClusterCore::has_lost_its_map() const {
-  return map_.shards.empty() && newest_reported() > map_.revision;
+  return map_.shards.empty() && nodes_.newest_revision() > map_.revision;
 }
 
 void ClusterCore::learn(NodeId from, const MapIs& told) {
@@ -38,15 +32,14 @@ void ClusterCore::learn(NodeId from, const MapIs& told) {
   Result<ClusterMap> map = decode_cluster_map(*told.map);
   if (!map.ok() || map.value().revision != told.revision) return;
   told_ = std::move(map.value());
-  if (const auto node = nodes_.find(from); node != nodes_.end())
-    told_.identity = node->second.identity;
+  if (const Node* node = nodes_.find(from); node != nullptr) told_.identity = node->identity;
 }
 
 void ClusterCore::ask_for_maps(Actions* actions) {
-  const uint64_t newest = newest_reported();
+  const uint64_t newest = nodes_.newest_revision();
   if (newest <= map_.revision) return;
   const auto knows = std::ranges::find_if(
-      nodes_, [newest](const auto& each) { return each.second.report.revision == newest; });
+      nodes_.all(), [newest](const auto& each) { return each.second.report.revision == newest; });
   waits(of_node(knows->first) + " knows revision " + std::to_string(newest) +
         " of the cluster's map, these coordinators only " + std::to_string(map_.revision) +
         (map_.shards.empty() ? ": they have lost their data. See docs/RECOVERY.md, "
@@ -68,11 +61,11 @@ Status ClusterCore::recover(const std::vector<NodeId>& gone, BootTime now, Actio
         "started with empty data.dirs recover");
   }
   forget_strangers();
-  if (newest_reported() <= map_.revision) {  // who knows one may report later
+  if (nodes_.newest_revision() <= map_.revision) {  // who knows one may report later
     return Status::unavailable(
         "no node that reports knows a cluster: start all storage nodes, and try again");
   }
-  if (told_.revision < newest_reported()) {
+  if (told_.revision < nodes_.newest_revision()) {
     return Status::unavailable("the nodes have not told what they know yet: try again");
   }
   if (proposing_) return may_propose();
@@ -98,7 +91,7 @@ Status ClusterCore::recover(const std::vector<NodeId>& gone, BootTime now, Actio
   // These coordinators may be others. A list that was ever changed must stay in the map, because
   // nodes that have run since then still have the list from before in their options.
   if (!map.coordinators.empty()) map.coordinators = options_.coordinators;
-  for (const auto& [id, node] : nodes_) {
+  for (const auto& [id, node] : nodes_.all()) {
     for (const ReplicaReport& replica : node.report.replicas) {
       map.last_shard = std::max(map.last_shard, replica.shard);
     }
@@ -117,8 +110,8 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
   record.allocated = std::max({record.allocated, view.epoch, record.forming.epoch});
   record.forming = {};
   std::vector<Member> copies;
-  for (const auto& [id, node] : nodes_) {
-    const ReplicaReport* replica = replica_report(node.member, shard.id);
+  for (const auto& [id, node] : nodes_.all()) {
+    const ReplicaReport* replica = nodes_.replica(node.member, shard.id);
     if (replica == nullptr || !reports(id)) continue;
     record.allocated = std::max(record.allocated, replica->epoch);
     copies.push_back(node.member);
@@ -135,8 +128,8 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
   uint32_t lost_elsewhere = 0;
   if (!is_last) {
     for (const NodeRecord& node : told_.nodes) {
-      const auto heard = nodes_.find(node.id);
-      const bool same = reports(node.id) && heard->second.member.store == node.store;
+      const Node* heard = nodes_.find(node.id);
+      const bool same = reports(node.id) && heard->member.store == node.store;
       if (!same && std::ranges::find(view.members, node.id, &Member::node) == view.members.end()) {
         ++lost_elsewhere;
       }
@@ -165,9 +158,9 @@ void ClusterCore::tell_of_lost_shards(BootTime now, std::vector<Problem>* found)
     for (const Member& member : view.members) {
       const NodeRecord* node = map_.node(member.node);
       const bool same = node != nullptr && node->store == member.store;
-      const ReplicaReport* copy = replica_report(member, shard.id);
+      const ReplicaReport* copy = nodes_.replica(member, shard.id);
       const bool emptied = copy != nullptr && copy->damaged && copy->last == 0;
-      if (same && !emptied && silence(member.node, now) < options_.down_time) continue;
+      if (same && !emptied && !nodes_.is_down(member.node, now)) continue;
       missing += " " + std::to_string(member.node);
       if (emptied) running += " " + std::to_string(member.node);
       --left;
@@ -187,9 +180,9 @@ void ClusterCore::tell_of_lost_shards(BootTime now, std::vector<Problem>* found)
 // Such a copy has missed a SHARD RESCUE. Its node sets it aside as soon as it has the map, and must
 // not be asked to continue its log before that.
 bool ClusterCore::has_copy_of_past_era(NodeId node) const {
-  const NodeReport* report = last_report(node);
-  if (report == nullptr) return false;
-  return std::ranges::any_of(report->replicas, [this](const ReplicaReport& replica) {
+  const Node* heard = nodes_.find(node);
+  if (heard == nullptr) return false;
+  return std::ranges::any_of(heard->report.replicas, [this](const ReplicaReport& replica) {
     const ClusterShard* shard = map_.shard(replica.shard);
     return shard != nullptr && replica.last != 0 &&
            era_of(replica.epoch) < era_of(shard->record.allocated);
@@ -202,7 +195,7 @@ std::vector<Member> ClusterCore::next_members(const ClusterShard& shard) const {
   std::vector<Member> members = shard.record.active.members;
   if (!has_too_many(shard.record.active)) return members;
   const auto last = [&](const Member& member) {
-    const ReplicaReport* replica = fresh(member) ? replica_report(member, shard.id) : nullptr;
+    const ReplicaReport* replica = fresh(member) ? nodes_.replica(member, shard.id) : nullptr;
     return replica == nullptr ? 0 : 1 + replica->last;
   };
   std::ranges::stable_sort(members, std::greater(), last);

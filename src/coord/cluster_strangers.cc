@@ -32,19 +32,18 @@ bool ClusterCore::is_stranger(const Node& node) const {
 }
 
 bool ClusterCore::admits(const Member& member) const {
-  const auto found = nodes_.find(member.node);
-  return found != nodes_.end() && found->second.member == member && !is_stranger(found->second);
+  const Node* found = nodes_.find(member.node);
+  return found != nullptr && found->member == member && !is_stranger(*found);
 }
 
 // Coordinators without shards may have heard nodes of two clusters. Once those of one have stopped,
 // what they told must not be taken for the other's.
 void ClusterCore::forget_strangers() {
-  std::erase_if(nodes_, [this](const auto& each) { return is_stranger(each.second); });
+  nodes_.forget_if([this](const Node& node) { return is_stranger(node); });
   if (!wished_.shards.empty()) return;
   const Result<uint64_t> left = identity_of_nodes();
   if (!left.ok()) return;
-  std::erase_if(
-      nodes_, [&](const auto& each) { return are_strangers(each.second.identity, left.value()); });
+  nodes_.forget_if([&](const Node& node) { return are_strangers(node.identity, left.value()); });
   if (are_strangers(told_.identity, left.value())) told_ = {};
 }
 
@@ -58,7 +57,7 @@ void ClusterCore::keep_identity() {
 // The identity by which the nodes know their cluster; 0 if they know none.
 Result<uint64_t> ClusterCore::identity_of_nodes() const {
   const Node* first = nullptr;
-  for (const auto& [id, node] : nodes_) {
+  for (const auto& [id, node] : nodes_.all()) {
     if (node.identity == 0 || !reports(id)) continue;
     if (first == nullptr) first = &node;
     if (first->identity == node.identity) continue;
@@ -70,7 +69,7 @@ Result<uint64_t> ClusterCore::identity_of_nodes() const {
 
 void ClusterCore::tell_of_strangers(BootTime now, std::vector<Problem>* found) const {
   for (const auto& [id, node] : strangers_) {
-    if (now - node.heard_at >= options_.down_time) continue;
+    if (now - node.heard_at >= options_.down_after) continue;
     const NodeId owner = other_owner(map_, node.member);
     const std::string advice = owner == 0 ? "Check its data.dir and its cluster.coordinators"
                                           : "They are those of " + of_node(owner) +
@@ -80,9 +79,9 @@ void ClusterCore::tell_of_strangers(BootTime now, std::vector<Problem>* found) c
          of_node(id) + " (" + node.report.resp_address +
              ") is refused, because it has copies that this cluster did not give it. " + advice});
   }
-  for (const auto& [id, node] : nodes_) {
+  for (const auto& [id, node] : nodes_.all()) {
     const std::string& address = node.report.resp_address;
-    if (now - node.heard_at >= options_.down_time || map_.node(id) != nullptr) continue;
+    if (now - node.heard_at >= options_.down_after || map_.node(id) != nullptr) continue;
     if (!options_.is_retired(id, address)) continue;
     found->push_back({"retired " + of_node(id),
                       of_node(id) + " (" + address + ") has been replaced, but is running again"});

@@ -1,17 +1,15 @@
-// ClusterCore: which copies can be counted on, and which links work. See cluster_core.h.
-//
-// A *doubt* is something that the newest reports show to be wrong. It keeps a node from being
-// stopped at once, but is a problem only when it has lasted, since every change of view and every
-// new connection causes some for a moment.
+// See cluster_watch.h.
+#include "coord/cluster_watch.h"
+
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "coord/cluster_core.h"
+#include "coord/names.h"
 
 namespace holdfast {
 namespace {
 
-constexpr Duration kLookTime = 200ms;
+constexpr Duration kLookInterval = 200ms;
 // A doubt is a problem after so many looks. A gateway reports even a single failure for a second.
 constexpr int kLastingLooks = 7;
 // A gateway that keeps trying to connect reports nothing for up to so many looks between attempts.
@@ -19,26 +17,34 @@ constexpr int kGapLooks = 2;
 // A copy lags if it lacks what was committed so many looks ago.
 constexpr size_t kLagLooks = 6;
 
-}  // namespace
-
-bool ClusterCore::is_cut(NodeId one, NodeId other) const {
-  const auto misses = [this](NodeId node, NodeId peer) {
-    const NodeReport* report = last_report(node);
-    return report != nullptr && std::ranges::count(report->unheard, peer) != 0;
-  };
-  return (misses(one, other) || misses(other, one)) && !mutant(Mutant::kCountCutReplica);
+std::vector<Problem> gateway_doubts(const ClusterMap& map, const NodeReports& nodes, BootTime now) {
+  std::vector<Problem> found;
+  for (const auto& [id, heard] : nodes.all()) {
+    for (const NodeId other : heard.report.suspects) {
+      const NodeRecord* node = map.node(other);
+      if (node == nullptr || nodes.is_stale(heard, now)) continue;
+      if (nodes.is_down(other, now)) continue;
+      const std::string link =
+          "the gateway of " + of_node(id) + " gets no answer from " + of_node(other);
+      found.push_back({link, link + " (" + node->resp_address + "): check the network"});
+    }
+  }
+  return found;
 }
 
-// Of released versions only the copy's own word is known. It stops hearing its primary even if the
-// link is cut in the other direction, because the primary then closes the connection.
-std::string ClusterCore::fault_of(const ClusterShard& shard, const Member& member) const {
+}  // namespace
+
+// A copy stops hearing its primary even if the link is cut in the other direction, because the
+// primary then closes the connection.
+std::string ClusterWatch::fault_of(const NodeReports& nodes, const ClusterShard& shard,
+                                   const Member& member) const {
   const View& view = shard.record.active;
-  const ReplicaReport* replica = replica_report(member, shard.id);
+  const ReplicaReport* replica = nodes.replica(member, shard.id);
   if (replica == nullptr) return "is not reported";
   if (replica->stalled) return "cannot be written: its device is full, or does not answer";
   if (replica->epoch == view.epoch && mutant(Mutant::kCountCutReplica)) return {};
   if (replica->epoch != view.epoch || !replica->hears_leader ||
-      is_cut(member.node, view.primary.node)) {
+      nodes.is_cut(member.node, view.primary.node)) {
     return "is cut off from its primary, " + of_node(view.primary.node);
   }
   const auto before = committed_.find(shard.id);
@@ -50,19 +56,21 @@ std::string ClusterCore::fault_of(const ClusterShard& shard, const Member& membe
 }
 
 // If the node leads the shard, any of the others may be the next primary, and must reach the rest.
-uint32_t ClusterCore::copies_without(const ClusterShard& shard, NodeId node, BootTime now) const {
+uint32_t ClusterWatch::copies_without(const NodeReports& nodes, const ClusterShard& shard,
+                                      NodeId node, BootTime now) const {
   const View& view = shard.record.active;
   std::vector<NodeId> good;
   for (const Member& member : view.members) {
-    const bool reports = silence(member.node, now) < options_.suspect_after;
-    if (member.node != node && reports && fault_of(shard, member).empty()) {
+    if (member.node != node && !nodes.is_suspect(member.node, now) &&
+        fault_of(nodes, shard, member).empty()) {
       good.push_back(member.node);
     }
   }
   size_t copies = good.size();
   if (view.primary.node != node) return static_cast<uint32_t>(copies);
   for (const NodeId next : good) {
-    const auto cut = std::ranges::count_if(good, [&](NodeId each) { return is_cut(next, each); });
+    const auto cut =
+        std::ranges::count_if(good, [&](NodeId each) { return nodes.is_cut(next, each); });
     copies = std::min(copies, good.size() - static_cast<size_t>(cut));
   }
   return static_cast<uint32_t>(copies);
@@ -70,22 +78,23 @@ uint32_t ClusterCore::copies_without(const ClusterShard& shard, NodeId node, Boo
 
 // Doubts of nodes that are down have no text, as that is told already. They still grow older, so a
 // node that comes back remains a problem until its copies have caught up.
-std::vector<Problem> ClusterCore::doubts(BootTime now) const {
-  const auto up = [&](NodeId node) { return silence(node, now) < options_.down_time; };
+std::vector<Problem> ClusterWatch::doubts(const ClusterMap& map, const NodeReports& nodes,
+                                          BootTime now) const {
+  const auto up = [&](NodeId node) { return !nodes.is_down(node, now); };
   std::vector<Problem> found;
-  for (const ClusterShard& shard : map_.shards) {
+  for (const ClusterShard& shard : map.shards) {
     const View& view = shard.record.active;
     for (const Member& member : view.members) {
-      const std::string fault = fault_of(shard, member);
+      const std::string fault = fault_of(nodes, shard, member);
       if (fault.empty() && up(member.node)) continue;
       const std::string copy = of_shard(shard.id) + ": the copy on " + of_node(member.node);
       const bool shown = up(member.node) && view.epoch != 0 && up(view.primary.node);
       found.push_back({copy, shown ? (copy + " ").append(fault) : ""});
     }
   }
-  for (const auto& [id, heard] : nodes_) {
+  for (const auto& [id, heard] : nodes.all()) {
     for (const NodeId other : heard.report.unheard) {
-      if (!up(id) || !up(other) || !is_cut(id, other)) continue;
+      if (!up(id) || !up(other) || !nodes.is_cut(id, other)) continue;
       const std::string link = of_node(id) + " does not hear " + of_node(other);
       found.push_back({link, link + ": check the network between them"});
     }
@@ -93,38 +102,23 @@ std::vector<Problem> ClusterCore::doubts(BootTime now) const {
   return found;
 }
 
-std::vector<Problem> ClusterCore::gateway_doubts(BootTime now) const {
-  std::vector<Problem> found;
-  for (const auto& [id, heard] : nodes_) {
-    for (const NodeId other : heard.report.suspects) {
-      const NodeRecord* node = map_.node(other);
-      if (node == nullptr || now - heard.heard_at >= options_.down_time) continue;
-      if (silence(other, now) >= options_.down_time) continue;
-      const std::string link =
-          "the gateway of " + of_node(id) + " gets no answer from " + of_node(other);
-      found.push_back({link, link + " (" + node->resp_address + "): check the network"});
-    }
-  }
-  return found;
-}
-
 // Looks are counted instead of time, so that nothing has lasted just because this process slept.
-void ClusterCore::watch() {
-  if (now_ - watched_at_ < kLookTime) return;
-  watched_at_ = now_;
-  std::erase_if(committed_, [this](const auto& each) { return map_.shard(each.first) == nullptr; });
-  for (const ClusterShard& shard : map_.shards) {
+void ClusterWatch::tick(const ClusterMap& map, const NodeReports& nodes, BootTime now) {
+  if (now - looked_at_ < kLookInterval) return;
+  looked_at_ = now;
+  std::erase_if(committed_, [&map](const auto& each) { return map.shard(each.first) == nullptr; });
+  for (const ClusterShard& shard : map.shards) {
     Seq newest = 0;
     for (const Member& member : shard.record.active.members) {
-      const ReplicaReport* replica = replica_report(member, shard.id);
+      const ReplicaReport* replica = nodes.replica(member, shard.id);
       if (replica != nullptr) newest = std::max(newest, replica->committed);
     }
     std::deque<Seq>& seen = committed_[shard.id];
     seen.push_back(newest);
     if (seen.size() > kLagLooks) seen.pop_front();
   }
-  for (const Problem& doubt : doubts(now_)) doubts_[doubt.name].spare_looks = 1;
-  for (Problem& doubt : gateway_doubts(now_)) {
+  for (const Problem& doubt : doubts(map, nodes, now)) doubts_[doubt.name].spare_looks = 1;
+  for (Problem& doubt : gateway_doubts(map, nodes, now)) {
     Doubt& known = doubts_[doubt.name];
     known.spare_looks = 1 + kGapLooks;
     known.gateway_text = std::move(doubt.text);
@@ -136,8 +130,9 @@ void ClusterCore::watch() {
   }
 }
 
-void ClusterCore::add_lasting_doubts(BootTime now, std::vector<Problem>* found) const {
-  for (Problem& doubt : doubts(now)) {
+void ClusterWatch::add_lasting_doubts(const ClusterMap& map, const NodeReports& nodes, BootTime now,
+                                      std::vector<Problem>* found) const {
+  for (Problem& doubt : doubts(map, nodes, now)) {
     const auto known = doubts_.find(doubt.name);
     if (doubt.text.empty() || known == doubts_.end() || known->second.looks < kLastingLooks)
       continue;

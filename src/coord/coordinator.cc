@@ -128,8 +128,8 @@ void Coordinator::busy(const Member& member) {
   core_.busy(member, now());
   if (!core_.leading()) return;
   for (const NodeId node : peers_.nodes()) {
-    const NodeReport* report = core_.last_report(node);
-    const bool gateway = report != nullptr && report->address.empty();
+    const NodeReports::Node* heard = core_.nodes().find(node);
+    const bool gateway = heard != nullptr && heard->report.address.empty();
     if (gateway) peers_.send({0, 0, kCoordinatorMember, {node, 0}, Busy{member.node}});
   }
 }

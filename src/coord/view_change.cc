@@ -35,7 +35,7 @@ void ViewChange::begin(std::vector<Member> members, uint32_t write_quorum, Membe
   now_ = now;
   next_ = {std::move(members), write_quorum, preferred, in_order};
   if (step_ != Step::kIdle) return;
-  patience_ = options_.give_up;
+  patience_ = options_.give_up_after;
   failed_ = {};
   allocate(actions);
 }
@@ -128,7 +128,8 @@ void ViewChange::choose(Actions* actions) {
   const bool hears_preferred =
       testimonies_.contains(wanted_.preferred) || !record_.active.has(wanted_.preferred);
   // Nobody waits for a shard's first view yet.
-  const Duration wait = record_.active.epoch == 0 ? options_.give_up / 2 : options_.preferred_wait;
+  const Duration wait =
+      record_.active.epoch == 0 ? options_.give_up_after / 2 : options_.preferred_wait;
   if (!hears_preferred && now_ - since_ < wait) return;
   ShardRecord next = record_;
   next.forming = {record_.allocated, ViewPhase::kForming, *best, wanted_.members,
@@ -183,7 +184,7 @@ void ViewChange::tick(BootTime now, Actions* actions, bool candidate_alive) {
   const Duration patience = patient ? patience_ : std::min(patience_, options_.most_patience);
   const bool again = now_ - sent_at_ >= options_.retry_after;
   const bool other = next_.members != wanted_.members || next_.write_quorum != wanted_.write_quorum;
-  const bool late = now_ - since_ >= (other ? options_.give_up : patience);
+  const bool late = now_ - since_ >= (other ? options_.give_up_after : patience);
   if (step_ == Step::kIdle && record_.active.epoch != 0 && again) {
     sent_at_ = now_;
     send(record_.active.primary, record_.active.epoch, Activate{record_.active}, actions);

@@ -39,7 +39,7 @@ class ViewChange {
     Duration preferred_wait = 30ms;
     // A candidate that is not ready, or too few testimonies: another try, which may take twice as
     // long: the members it needs may have to be sent everything first.
-    Duration give_up = 1s;
+    Duration give_up_after = 1s;
     Duration most_patience = 64s;
     // The same for a candidate that is at it.
     Duration most_patience_alive = 24h;

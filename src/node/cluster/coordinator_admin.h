@@ -29,12 +29,15 @@ class CoordinatorAdmin final : public ClusterAdmin {
   std::vector<Decision> history(size_t most) const override { return coordinator_.history(most); }
   const std::string& waits_for() const override { return core().waits_for(); }
   std::vector<Problem> problems() const override { return coordinator_.problems(); }
-  const NodeReport* report(NodeId node) const override { return core().last_report(node); }
+  const NodeReport* report(NodeId node) const override {
+    const NodeReports::Node* found = core().nodes().find(node);
+    return found == nullptr ? nullptr : &found->report;
+  }
   int64_t silent_ms(NodeId node) const override {
-    return core().silence(node, clock_.boot()) / 1ms;
+    return core().nodes().silence(node, clock_.boot()) / 1ms;
   }
   int64_t failure_reports(NodeId node) const override {
-    return core().failure_reports(node, clock_.boot());
+    return core().nodes().failure_reports(node, clock_.boot());
   }
   Status can_stop(NodeId node) const override { return core().can_stop(node, clock_.boot()); }
   Status drain(NodeId node, bool on) override {
