@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -142,9 +143,16 @@ void TlsConn::begin() {
   }
   SSL_set_connect_state(ssl_.get());
   set_dialled_host(ssl_.get(), peer().host, terms_.check_name);
+  if (terms_.tls != Demand::kOptional) return;
   // A server that does without TLS waits for the end of a line before it answers: here is one.
   constexpr unsigned char kLine[] = {2, '\r', '\n'};
-  if (terms_.tls == Demand::kOptional) SSL_set_alpn_protos(ssl_.get(), kLine, sizeof kLine);
+  SSL_set_alpn_protos(ssl_.get(), kLine, sizeof kLine);
+  // Redis looks for none behind a zero byte, but hangs up when its input ends. A slow server with
+  // TLS answers the greeting first, so it is never taken for a plain one.
+  timer_ = reactor_->run_after(1s, [this] {
+    timer_ = 0;
+    if (first_byte_ == 0) (void)::shutdown(fd(), SHUT_WR);
+  });
 }
 
 void TlsConn::shake() {
@@ -184,6 +192,7 @@ void TlsConn::wait_for_turn() {
 
 // The node is dialled again, in plain text: it has not gone over yet.
 void TlsConn::do_without() {
+  reactor_->cancel(std::exchange(timer_, 0));
   const Address to = peer();
   if (may_say("plain")) {
     log_info("a node speaks no TLS yet, and is spoken to without", {{"address", to.to_string()}});

@@ -15,6 +15,7 @@ from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
                               run, wait_for)
 from fixtures.node_packages import node_at
+from fixtures.reference import Redis
 
 
 def answer(*command, text="PING\r\nQUIT\r\n"):
@@ -192,6 +193,20 @@ def test_a_plain_source_beside_encrypted_links():
         wait_for("it follows", lambda: c("GET", "k") == b"v")
         check("tls.replication needs a certificate"
               in there.error("CONFIG", "SET", "tls-replication", "yes"), "without a certificate")
+
+
+def test_optional_tls_reaches_a_plain_redis():
+    with authority() as ca, Redis("--repl-diskless-sync-delay", 0) as plain, \
+            plain.client() as there, Server(*ca.options(), "tls.replication=optional") as server, \
+            server.client() as c:
+        c("SET", "moved", 1)
+        check_equal(c("MIGRATE", "127.0.0.1", plain.port, "moved", 0, 10_000), "OK")
+        there("SET", "k", "v")
+        c("REPLICAOF", "127.0.0.1", plain.port)
+        wait_for("it follows", lambda: info(c)["master_link_status"] == "up")
+        wait_for("its watch", lambda: any("cmd=ping" in line for line in
+                                          there("CLIENT", "LIST").decode().splitlines()))
+        check_equal(c("MGET", "k", "moved"), [b"v", b"1"])
 
 
 def test_new_certificates_under_load():
