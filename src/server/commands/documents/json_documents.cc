@@ -133,8 +133,7 @@ struct JsonTargets {
   std::optional<json::Place> fresh;
 };
 
-JsonTargets json_targets(CommandContext& c, const Lookup& document, const JsonPath& path,
-                         bool may_add = true) {
+JsonTargets json_targets(const Lookup& document, const JsonPath& path, bool may_add = true) {
   if (!document) {
     if (!may_add) return {};
     if (!path.parsed().is_root()) throw JsonRefusal{"ERR new objects must be created at the root"};
@@ -170,7 +169,7 @@ void json_set(CommandContext& c) {
   if (document.answered) return;
   if (path.parsed().is_root() && c.argc() == 4) return json_set_root(c, document);
   const JsonArgument value(c, 3);
-  JsonTargets targets = json_targets(c, document, path, !only_old);
+  JsonTargets targets = json_targets(document, path, !only_old);
   if (only_new) targets.matches.clear();
   JsonEdits edits(c, document);
   put_json(targets, value, edits);
@@ -198,7 +197,7 @@ void json_mset(CommandContext& c) {
     JsonEdits& edits = all.emplace_back(c, document);
     Changed& changed = by_key[c.args[i]];
     if (const JsonEdits* earlier = std::exchange(changed.last, &edits)) edits.follow(*earlier);
-    put_json(json_targets(c, document, path), value, edits);
+    put_json(json_targets(document, path), value, edits);
     if (edits.all().empty()) throw path.missing();
     repeated += repeated_bytes(c.args[i].size(), edits.all().size());
     if (repeats_too_much(c, repeated)) return c.fail(kNamesRepeatTooOften);
@@ -254,7 +253,7 @@ void json_merge(CommandContext& c) {
   const JsonArgument patch(c, 3);
   const Lookup document = find_to_change(c, 1, ObjectType::kDocument);
   if (document.answered) return;
-  JsonTargets targets = json_targets(c, document, path);
+  JsonTargets targets = json_targets(document, path);
   if (targets.matches.empty() && !targets.fresh) return c.reply.null();
   JsonEdits edits(c, document);
   JsonWork().add(targets.matches.size() * patch.text.size());
