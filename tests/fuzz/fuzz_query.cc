@@ -65,9 +65,8 @@ std::unique_ptr<Charge> small_room() {
   return std::make_unique<Charge>(budget, nullptr, 8 << 20);
 }
 
-Result<Table> merged(const Aggregation& plan, Results results, std::string rows,
-                     const Definition& definition) {
-  Merger merger(plan, std::move(results), {std::move(rows)}, &definition, 1, small_room());
+Result<Table> merged(const Aggregation& plan, const Results& results, std::string rows) {
+  Merger merger(plan, results, {std::move(rows)}, 1, small_room());
   while (merger.step()) continue;
   return merger.table();
 }
@@ -95,8 +94,7 @@ void aggregate(const Definition& definition, const Aggregation& plan) {
     const std::optional<Results> results = Results::decode(part.results);
     if (results && results->statistics) return;
     const Result<Table> table =
-        of_part ? merged(plan, results.value(), std::move(part.rows), definition)
-                : aggregator.table();
+        of_part ? merged(plan, results.value(), std::move(part.rows)) : aggregator.table();
     if (table.ok() && !table.value().is_sound(UINT64_MAX)) std::abort();
     answers.push_back(table.ok() ? table.value().rows : table.status().message());
   }
@@ -109,12 +107,12 @@ void start_anywhere(const Definition& definition, std::string_view input) {
   aggregate(definition, plan);
 }
 
-void merge_any(const Definition& definition, std::string_view input) {
+void merge_any(std::string_view input) {
   for (const char* steps : {"* SORTBY 1 @n LIMIT 1 2",
                             "* GROUPBY 1 @g REDUCE QUANTILE 2 @n 0.5 REDUCE FIRST_VALUE 3 @t BY @n "
                             "REDUCE TOLIST 1 @n"}) {
     (void)merged(Aggregation::parse(split(steps, ' ')).value(),
-                 Results::decode(input).value_or(Results()), std::string(input), definition);
+                 Results::decode(input).value_or(Results()), std::string(input));
   }
 }
 
@@ -138,7 +136,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   try {
     if (const auto plan = Aggregation::parse(words); plan.ok()) aggregate(usual, plan.value());
     start_anywhere(usual, input);
-    merge_any(usual, input);
+    merge_any(input);
   } catch (const std::length_error&) {  // NOLINT(bugprone-empty-catch): a refusal is no fault.
   }
   if (auto results = Results::decode(input)) (void)results->cut_page(1);

@@ -242,7 +242,7 @@ Async<Result<search::Table>> merged_table(GatewaySession& session, const search:
                                           Inquiry& inquiry) {
   constexpr Duration kSlice = 500us;
   const FreedInSteps<search::Merger> merger(
-      new search::Merger(plan, inquiry.results, std::move(inquiry.rows), nullptr,
+      new search::Merger(plan, inquiry.results, std::move(inquiry.rows),
                          session.gateway.random().next(), room_in(session)),
       StepwiseDeleter{&session.nodes.context.reactor});
   Clock& clock = session.nodes.clock();

@@ -6,7 +6,7 @@
 namespace holdfast::search {
 
 Merger::Merger(const Aggregation& plan, const Results& results, std::vector<std::string> parts,
-               const Definition*, uint64_t seed, std::unique_ptr<Charge> room)
+               uint64_t seed, std::unique_ptr<Charge> room)
     : plan_(plan),
       parts_(std::move(parts)),
       room_(std::move(room)),

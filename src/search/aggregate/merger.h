@@ -15,7 +15,7 @@ class Merger {
  public:
   // `parts` are NodePart::rows. Only step() and table() need the plan.
   Merger(const Aggregation& plan, const Results& results, std::vector<std::string> parts,
-         const Definition*, uint64_t seed, std::unique_ptr<Charge> room);
+         uint64_t seed, std::unique_ptr<Charge> room);
 
   // False if there was none left to take. Throws std::length_error.
   bool step();

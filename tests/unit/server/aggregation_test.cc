@@ -70,8 +70,8 @@ TEST_CASE("aggregation: a group with many values is finished, merged and freed i
   const std::unique_ptr<Aggregator> node = f.begin(words, true);
   steps_of(*node);
   const search::NodePart part = node->node_part();
-  search::Merger merger(f.plan, search::Results::decode(part.results).value(), {part.rows}, nullptr,
-                        1, large_room());
+  search::Merger merger(f.plan, search::Results::decode(part.results).value(), {part.rows}, 1,
+                        large_room());
   int merging = 0;
   while (merger.step()) ++merging;
   CHECK(merging > 30);
