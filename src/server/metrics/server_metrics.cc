@@ -109,8 +109,8 @@ void add_backups(const FigureSource& s, MetricSheet& t) {
           shard == nullptr ? 0 : s.server->followers().backed_up_ms(shard->id(), continuous);
       if (!t.shows(ms != 0)) continue;
       t.gauge("", "holdfast_backup_age_seconds", double(s.now_ms - ms) / 1e3,
-              "Seconds since this process last sent all of the shard to holdfast backup. The kind "
-              "is single, or continuous for --follow.",
+              "Seconds since holdfast backup last got all of the shard from this process. The kind "
+              "is single, which counts once it is stored, or continuous for --follow.",
               {{"shard", id}, {"kind", continuous ? "continuous" : "single"}});
     }
   }
