@@ -30,6 +30,7 @@
 #include "resp/protocol/parser.h"
 #include "script/functions.h"
 #include "store/effects/entry_text.h"
+#include "store/glob.h"
 #include "store/key.h"
 #include "store/rdb/rdb_file.h"
 #include "store/rdb/rdb_key_command.h"
@@ -93,6 +94,7 @@ class Import {
   Status put_key();
   Result<bool> fails_with(std::string_view error, const std::vector<RdbPiece::Command>& commands);
   Result<bool> takes_pieces(const std::string& staged);
+  Result<bool> is_in_feed(std::string_view name);
   Status begin_large_key();
   Status put_piece(bool last);
   Status end_large_key();
@@ -494,7 +496,8 @@ Status Import::put_key() {
 //
 // The value grows under another name in the key's slot, and gets its own only when it is whole. So
 // it appears at once, as a small one does. What a crash leaves of it expires, unless a repetition
-// removes it first.
+// removes it first. Only where a feed would have to copy the whole value for that rename does it
+// grow under its own name, marked as incomplete.
 
 // Indexes and feeds choose keys by their beginnings, so the name should not begin as the key does.
 // A user's key patterns may demand that, though.
@@ -550,6 +553,17 @@ Result<bool> Import::takes_pieces(const std::string& staged) {
                                          {"EXISTS"}});
 }
 
+// A server that does not tell its feeds is taken to have none.
+Result<bool> Import::is_in_feed(std::string_view name) {
+  const std::vector<RdbPiece::Command> list = {{"FEED", "LIST"}};
+  const Result<RespValue> feeds = sender_.run(target_db(), name, list);
+  if (!feeds.ok()) return feeds.status();
+  return std::ranges::any_of(feeds.value().elements, [&](const RespValue& feed) {
+    return std::cmp_equal(feed.field("db").number, target_db()) &&
+           glob_match(feed.field("match").text, name);
+  });
+}
+
 Status Import::begin_large_key() {
   const std::string& key = file_.key().name;
   std::string staged = staging_name(key, false);
@@ -564,7 +578,12 @@ Status Import::begin_large_key() {
     return {};
   }
   Result<RespValue> expiry = run_on_key({{"UNLINK", staged}, {"PEXPIRETIME", key}});
-  if (expiry.ok() && expiry.value().number == kIncompleteKeyMs) {
+  Result<bool> in_place = is_in_feed(key);
+  if (in_place.ok() && !in_place.value()) in_place = is_in_feed(staged);
+  if (!in_place.ok()) return in_place.status();
+  if (in_place.value()) staged = key;
+  if (expiry.ok() &&
+      (expiry.value().number == kIncompleteKeyMs || (staged == key && command_.replace))) {
     expiry = run_on_key({{"UNLINK", key}, {"PEXPIRETIME", key}});
   }
   if (!expiry.ok()) return expiry.status();
@@ -593,7 +612,12 @@ Status Import::put_piece(bool last) {
   }
   for (RdbPiece::Command& words : commands) words[words[0] == "XGROUP" ? 2 : 1] = staged_;
   const bool has_elements = !commands.empty();
-  if (staged_until_ms_ == kAbsentKeyMs) commands.push_back({"PEXPIRE", staged_, kDayMs});
+  if (staged_until_ms_ == kAbsentKeyMs) {
+    commands.push_back(
+        staged_ == file_.key().name
+            ? RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(kIncompleteKeyMs)}
+            : RdbPiece::Command{"PEXPIRE", staged_, kDayMs});
+  }
   commands.push_back({"PEXPIRETIME", staged_});
   const Result<RespValue> answer = run_on_key(commands);
   if (!answer.ok()) return answer.status();
@@ -608,15 +632,20 @@ Status Import::put_piece(bool last) {
   return last ? end_large_key() : Status();
 }
 
-// The last command finds something to delete only if another client has taken the key meanwhile.
+// Within a transaction, the rename would copy the value while the shard is being copied. The last
+// command finds something to delete only if another client has taken the key meanwhile.
 Status Import::end_large_key() {
   const RdbFile::Key& key = file_.key();
-  const Result<RespValue> answer =
+  const bool is_renamed = staged_ != key.name;
+  Result<RespValue> answer =
       run_on_key({key.expire_at_ms == 0
                       ? RdbPiece::Command{"PERSIST", staged_}
-                      : RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(key.expire_at_ms)},
-                  {command_.replace ? "RENAME" : "RENAMENX", staged_, key.name},
-                  {"UNLINK", staged_}});
+                      : RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(key.expire_at_ms)}});
+  for (const RdbPiece::Command& next :
+       {RdbPiece::Command{command_.replace ? "RENAME" : "RENAMENX", staged_, key.name},
+        RdbPiece::Command{"UNLINK", staged_}}) {
+    if (is_renamed && answer.ok() && !answer.value().error()) answer = run_on_key({next});
+  }
   if (!answer.ok()) return answer.status();
   if (answer.value().error()) {
     const bool is_due = key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms();
@@ -624,7 +653,7 @@ Status Import::end_large_key() {
       return give_up_large_key("refused with " + answer.value().text);
     }
     ++report_.expired;
-  } else if (answer.value().number != 0) {
+  } else if (is_renamed && answer.value().number != 0) {
     report_.leave_out(kAlreadyThere, key.name);
   } else {
     ++report_.keys;

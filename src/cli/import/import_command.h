@@ -42,7 +42,7 @@ struct ImportCommand {
 ExitCode run_import(const ImportCommand& command);
 
 // A key with this expiry time, in the year 2216, has only a part of a large value: an import or
-// restore of 0.3.0 was interrupted in it. It counts as absent.
+// restore that built it under its own name was interrupted. It counts as absent.
 inline constexpr int64_t kIncompleteKeyMs = 7'777'712'345'678;
 
 // How far the import of one RDB file has come.

@@ -156,6 +156,15 @@ def test_a_key_is_replaced_at_once(queue):
                     (0, 4000, -1, 1))
 
 
+def test_a_value_beyond_memory_is_loaded_beside_a_feed():
+    with Redis() as redis, Server(STRICT, "memory.limit=16mb") as server, server.client() as c:
+        fill(redis.port, 30)
+        c("FEED", "CREATE", "changes", "MATCH", "list", "MAXLEN", 10, "VALUES", 0)
+        for flags in (), ("--replace",):
+            code, said = imported(server.port, saved(redis), *flags)
+            check_equal((code, c("LLEN", "list"), c("PEXPIRETIME", "list")), (0, 30_000, FAR), said)
+
+
 def test_an_import_that_ends_half_way_leaves_nothing_for_good(queue):
     with Server(STRICT) as server, server.client() as c:
         with half_imported(server, queue) as (tool, _):
