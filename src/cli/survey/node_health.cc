@@ -30,6 +30,11 @@ class HealthRound {
     }
     if (survey_.shape != Survey::Shape::kCluster) {
       all_.nodes.empty() ? take_single(asked, info) : ask_group();
+    } else if (all_.more->kind.empty() && survey_.obstacle.code() == Code::kDenied) {
+      take_single(asked, info);
+      all_.notes = info_list(info, "note");
+      all_.notes.emplace_back(
+          "only this server was asked: the user needs +view|list +node|list for the others");
     } else if (all_.more->kind.empty()) {
       all_.problems.push_back(
           {"silent", "the cluster does not say how it is: " + survey_.obstacle.message()});

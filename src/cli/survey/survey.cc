@@ -261,7 +261,12 @@ Result<Survey> glance_at(RespClient& server) {
   survey.is_at_gateway = role == "gateway";
   if (!role.empty() && role != "standalone") {
     const Result<RespValue> map = server.ask({"VIEW", "LIST"});
-    if (!map.ok()) return map.status();
+    if (!map.ok() && !survey.is_at_gateway) return map.status();
+    // A gateway holds the question for as long as its server or group has no primary.
+    if (!map.ok()) {
+      survey.primaries = map.status();
+      return survey;
+    }
     if (!survey.is_at_gateway || fronts_cluster(server, info, map.value().status().code())) {
       glance_at_cluster(server, map.value(), &survey);
       return survey;
@@ -275,12 +280,17 @@ Result<Survey> take_survey(const Address& server, const Credentials& credentials
                            Survey::Depth depth, const std::string& client_name) {
   auto first = connect_to(server, credentials, client_name);
   if (!first.ok()) return first.status();
-  RespClient& given = *first.value();
   // A member's gateway would hold the questions of a glance for as long as there is no primary.
-  const bool is_member = depth == Survey::Depth::kWhole && is_of_group(given);
-  Result<Survey> glanced = is_member ? Survey() : glance_at(given);
+  const bool is_member = depth == Survey::Depth::kWhole && is_of_group(*first.value());
+  Result<Survey> glanced = is_member ? Survey() : glance_at(*first.value());
   if (!glanced.ok() || depth == Survey::Depth::kGlance) return glanced;
   Survey& survey = glanced.value();
+  // A question that is still held blocks its connection.
+  if (survey.is_at_gateway && !survey.primaries.ok()) {
+    first = connect_to(server, credentials, client_name);
+    if (!first.ok()) return first.status();
+  }
+  RespClient& given = *first.value();
   const bool is_cluster = survey.shape == Survey::Shape::kCluster;
   const auto read = is_cluster ? read_cluster : read_group;
   std::vector<Address> route = {server};

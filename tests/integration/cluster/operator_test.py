@@ -334,6 +334,10 @@ def test_status_tells_of_a_whole_cluster():
             check_equal((shard["view"], len(shard["copies"])), ("active", 3))
             check(all(copy["behind"] is not None for copy in shard["copies"]), shard)
         check_equal(told["server"]["server_name"], "holdfast")
+        with cluster.servers[primary].client() as c:
+            c("ACL", "SETUSER", "probe", "on", "nopass", "+info", "+ping")
+        code, text = status(cluster, primary, "--user", "probe")
+        check(code == 0 and "only this server was asked" in text, text)
         victim = next(n for n in cluster.storage() if n != primary)
         cluster.servers[victim].kill()
         down = f"node {cluster.id(victim)} (127.0.0.1:{cluster.ports[victim]}) is down"

@@ -5,6 +5,7 @@ import functools
 import importlib
 import json
 import os
+import subprocess
 
 from fixtures import chance, differential
 from fixtures.cluster import STEADY, Cluster
@@ -86,6 +87,18 @@ def test_status_at_the_gateway_port_of_a_single_server_connects_nowhere_else():
         check_equal(info(direct)["total_connections_received"],
                     before["total_connections_received"])
         check_equal(told["upgrade"]["nodes"][0]["store_format"], int(before["store_format"]))
+
+
+def test_status_at_a_gateway_whose_server_is_down_gives_a_verdict():
+    with Server() as server, \
+            Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}") as gateway:
+        with gateway.client() as c:
+            c("SET", "k", 1)
+        server.kill()
+        done = subprocess.run([BINARY, "status", "--json", "--port", str(gateway.port)],
+                              capture_output=True, text=True, timeout=60, check=False)
+        check_equal(done.returncode, 1, done.stdout + done.stderr)
+        check(json.loads(done.stdout)["cluster"]["problems"], done.stdout)
 
 
 def test_clients_of_a_gateway_port_go_on_while_its_server_changes_ports():
