@@ -52,7 +52,7 @@ for file in $files; do
     fail "/etc/holdfast/$file exists and differs; move it away if you want it replaced"
 done
 # A single server that does not show its keys has been configured by somebody, so it counts as used.
-if systemctl is-active --quiet holdfast; then
+if systemctl is-active holdfast | grep -q ^activ; then
   keys=$(holdfast cli -e info keyspace 2>/dev/null) && ! echo "$keys" | grep -q '^db' ||
     fail "the single server on this machine is in use, and its data would not be served any more.
 Save it with 'holdfast backup DIR', run 'systemctl disable --now holdfast', and repeat this.
