@@ -18,7 +18,7 @@ constexpr std::string_view kExec = "*1\r\n$4\r\nEXEC\r\n";
 
 constexpr std::string_view kSeveralSlots =
     "CROSSSLOT Keys in request don't hash to the same slot. Give them a common hash tag, as in "
-    "{user1}:a and {user1}:b, or switch on transactions over several shards: SHARD TRANSACTIONS ON";
+    "{user1}:a and {user1}:b";
 constexpr std::string_view kWatchedElsewhere =
     "ERR in a cluster, WATCH and the MULTI that follows it must be sent in the same database";
 constexpr std::string_view kBehindAllSlots =

@@ -745,8 +745,7 @@ TEST_CASE("gateway: a transaction goes to its node as a whole when EXEC comes") 
                encoded({"SET", key_of('b', 1), "1"}) + encoded({"EXEC"}));
   CHECK(w.gets(*client,
                "+OK\r\n+QUEUED\r\n-CROSSSLOT Keys in request don't hash to the same slot. Give "
-               "them a common hash tag, as in {user1}:a and {user1}:b, or switch on transactions "
-               "over several shards: SHARD TRANSACTIONS ON\r\n"
+               "them a common hash tag, as in {user1}:a and {user1}:b\r\n"
                "-EXECABORT Transaction discarded because of previous errors.\r\n"));
 }
 
