@@ -13,7 +13,8 @@
 namespace holdfast {
 namespace {
 
-constexpr char kStopped[] = "a snapshot is being installed, or the shard is being reloaded";
+constexpr char kStopped[] =
+    "a snapshot is being installed, or the shard is being reloaded or awaits its migration";
 
 }  // namespace
 

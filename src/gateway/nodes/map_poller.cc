@@ -207,7 +207,10 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
   } else if (answer.starts_with("-ERR This instance has cluster support disabled")) {
     send(Question::kPrimary);
   } else if (map_of_slots(answer, asked, &map) && !map.shards.empty()) {
-    note(std::move(map), false);
+    if (format_ >= StoreFormat::kOf03) return note(std::move(map), false);
+    context_.deployment.refuse_older(asked);
+    next_node();
+    schedule(kEveryMs);
   } else {
     log_debug("a node cannot tell who serves what",
               {{"node", asked}, {"answer", answer.substr(0, 100)}});

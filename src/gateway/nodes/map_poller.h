@@ -50,7 +50,7 @@ class MapPoller final : public ReplySink {
 
  private:
   // Each connection goes through these in order, and repeats the last one that applies. Until a
-  // cluster has said that its transactions span shards, it is asked that before every kSlots.
+  // cluster has said that it has the newest format, it is asked that before every kSlots.
   enum class Question : uint8_t { kIsHoldfast, kFormat, kSlots, kPrimary };
 
   static constexpr int64_t kEveryMs = 1000;

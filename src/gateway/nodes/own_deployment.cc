@@ -50,10 +50,7 @@ bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
   const bool proves = node && proves_secret(*node, nonce);
   if (!proves && !(node && node->has_secret) && looks_for_secret()) return false;
   if (reply.starts_with("-ERR unknown subcommand")) {  // Redis would not know GATEWAY at all.
-    note_refusal(fmt::format(
-        "the server at {} is not used, because it runs a release before 0.3.0. Stop all nodes, and "
-        "then start them with this release",
-        address));
+    refuse_older(address);
     return false;
   }
   if (!node) {  // It is no Holdfast.
@@ -85,6 +82,14 @@ bool OwnDeployment::meet(const std::string& address, std::string_view nonce,
   if (!are_strangers(identity_, node->identity)) return true;
   refuse(address, node->identity);
   return false;
+}
+
+void OwnDeployment::refuse_older(const std::string& address) {
+  note_refusal(
+      fmt::format("the server at {} is not used, because it runs a release before 0.3.0, or an "
+                  "unfinished 0.3.0. Stop all nodes, and "
+                  "then start them with this release",
+                  address));
 }
 
 void OwnDeployment::refuse(const std::string& address, Identity other) {

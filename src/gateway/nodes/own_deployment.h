@@ -48,6 +48,8 @@ class OwnDeployment {
   bool meet(const std::string& address, std::string_view nonce, std::string_view reply);
   // Notes a stranger that was met in another way than by GATEWAY MEET.
   void refuse(const std::string& address, Identity other);
+  // Notes a node that runs a release before 0.3.0, or an unfinished 0.3.0.
+  void refuse_older(const std::string& address);
   // Whether a node of that deployment was refused in the last minute.
   bool has_refused(Identity other) const;
   // Says why a node was refused in the last few seconds; empty if none was.

@@ -190,6 +190,9 @@ constexpr Remedy kRemedies[] = {
     {"stranger", "belongs to another cluster",
      "Correct cluster.coordinators or the mounts, and restart the nodes. Keep this node's "
      "data.dir, which may have the last copy of its data."},
+    {"older-release", "cannot run beside this one",
+     "Nothing has been changed. Upgrade all nodes together, or start this one with its old release "
+     "again."},
     {"late-single", "the cluster has begun without it",
      "Start the node as a single server again, and copy its keys into the cluster with holdfast "
      "import. Empty its data.dir only if the data is not needed."},

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from fixtures.harness import check, check_equal, main, wait_for
+from fixtures.harness import Server, check, check_equal, main, wait_for
 from fixtures.stores import MIGRATED_FORMAT, QUICK, Deployment, Stored, stored
 from upgrade_test import old_binary
 
@@ -106,6 +106,10 @@ def test_a_mix_with_an_unfinished_release_is_refused_without_harm(kind):
     with Deployment(Stored(UNFINISHED, kind)) as nodes:
         nodes.start(binary=old)
         nodes.check_contents()
+        if kind == "cluster":
+            seed = nodes.nodes["s1"]
+            with Server("mode=gateway", f"gateway.seeds={seed.host}:{seed.port}") as gateway:
+                wait_for("the step to take", lambda: "Stop all nodes" in gateway.log())
         early = on_machine(nodes, 3)
         nodes.start(*early)
         for node in nodes.named(early):
