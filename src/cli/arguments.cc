@@ -70,6 +70,14 @@ void add_path(CLI::App& app, const char* name, std::string& out, const char* abo
       ->check(is_local);
 }
 
+void add_directory(CLI::App& app, std::string& out, const char* about) {
+  app.add_option("--dir", out, about)
+      ->type_name("DIR")
+      ->capture_default_str()
+      ->transform(is_path())
+      ->check(is_given);
+}
+
 void add_access(CLI::App& app, ServerChoice& out) {
   const std::string prefix = out.source ? "--source-" : "--";
   const std::string there = out.source ? " to the other server" : "";

@@ -18,6 +18,13 @@ std::string is_given(const std::string& text);
 bool looks_remote(std::string_view text);
 // Adds a required path, which must not look remote.
 void add_path(CLI::App& app, const char* name, std::string& out, const char* about);
+// Adds --dir, whose default is the present value of `out`.
+void add_directory(CLI::App& app, std::string& out, const char* about);
+// Adds an option that takes a number, whose default is the present value of `out`.
+CLI::Option* add_number(CLI::App& app, const char* name, auto& out, const char* about,
+                        const CLI::Validator& allowed, const char* type = "N") {
+  return app.add_option(name, out, about)->type_name(type)->capture_default_str()->check(allowed);
+}
 // Adds the options for the user and for TLS.
 void add_access(CLI::App& app, ServerChoice& out);
 // Adds the options for the host and the port, and those of add_access(). What the command line

@@ -144,10 +144,7 @@ void describe_client(CLI::App& app, ClientCommand& out) {
   cli->add_option("--pattern", out.pattern, "List only the keys that match")
       ->type_name("GLOB")
       ->needs(scan);
-  cli->add_option("--count", out.count, "How many keys each SCAN looks at")
-      ->type_name("N")
-      ->capture_default_str()
-      ->check(CLI::PositiveNumber)
+  add_number(*cli, "--count", out.count, "How many keys each SCAN looks at", CLI::PositiveNumber)
       ->needs(scan);
   CLI::Option* raw = cli->add_flag("--raw", out.raw, "Print bare replies, as in a pipe");
   cli->add_flag("--no-raw", out.formatted, "Print types and quotes, as at a terminal")
@@ -174,11 +171,7 @@ void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
         return std::ranges::count(kActions, word) > 0 ? "" : "there is no action '" + word + "'";
       });
   cluster->add_option("NODE", out.argument, "A name such as s1, c1 or g1, or a number such as 11");
-  cluster->add_option("--dir", out.directory, "The cluster's directory")
-      ->type_name("DIR")
-      ->capture_default_str()
-      ->transform(is_path())
-      ->check(is_given);
+  add_directory(*cluster, out.directory, "The cluster's directory");
   const auto add_size = [&](const char* flag, const std::string& name, int usual,
                             const char* about) {
     const auto add = [&out, name](const std::string& value) {
@@ -222,10 +215,8 @@ void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
 void describe_identities(CLI::App& app, Parsed& out) {
   CLI::App* found = app.add_subcommand("found", "Let empty nodes begin a new group or cluster");
   add_server(*found, "Host of any of the first nodes", out.found.server);
-  found->add_option("--seconds", out.found.seconds, "How long to wait for the nodes")
-      ->type_name("N")
-      ->capture_default_str()
-      ->check(CLI::PositiveNumber);
+  add_number(*found, "--seconds", out.found.seconds, "How long to wait for the nodes",
+             CLI::PositiveNumber);
   found->footer(
       "First make sure that the nodes are not empty because their disks are not mounted. It "
       "changes\n"
@@ -332,10 +323,8 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   describe_backup(app, out.backup, out.restore);
   CLI::App* demo =
       app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
-  demo->add_option("--seconds", out.demo.seconds, "How long the clients write")
-      ->type_name("N")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 120));
+  add_number(*demo, "--seconds", out.demo.seconds, "How long the clients write",
+             CLI::Range(1, 120));
   demo->footer("Uses a temporary directory. Exit code 1: an acknowledged write was lost.\n");
   CLI::App* reference = app.add_subcommand("reference", "Describe every option, as YAML");
   CLI::Option* man =

@@ -54,11 +54,8 @@ void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loadi
   restore->add_flag("--devices", loading.devices,
                     "Restore the WAL devices and volumes with other flags too");
   restore->add_flag("--dry-run", loading.dry_run, "Say what would change, and change nothing");
-  restore
-      ->add_option("--timeout", loading.timeout_s, "How long to wait for a failover; 0 is no limit")
-      ->type_name("SECONDS")
-      ->capture_default_str()
-      ->check(CLI::Range(0, INT32_MAX));
+  add_number(*restore, "--timeout", loading.timeout_s,
+             "How long to wait for a failover; 0 is no limit", CLI::Range(0, INT32_MAX), "SECONDS");
   restore->footer(
       "With --match, --exact deletes only keys that match, and libraries, indexes and feeds stay\n"
       "as they are. An interrupted restore can be run again.\n"

@@ -11,14 +11,10 @@ void describe_bench(CLI::App& app, Parsed& out) {
   const auto command = std::make_shared<BenchCommand>();
   CLI::App* bench = app.add_subcommand("bench", "Measure what a server, group or cluster can do");
   add_server(*bench, "Host of the server, or of any node or gateway", command->server);
-  bench->add_option("--seconds", command->seconds, "How long all workloads take together")
-      ->type_name("N")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 3600));
-  bench->add_option("--clients", command->clients, "How many connections the busy workloads have")
-      ->type_name("N")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 1000));
+  add_number(*bench, "--seconds", command->seconds, "How long all workloads take together",
+             CLI::Range(1, 3600));
+  add_number(*bench, "--clients", command->clients, "How many connections the busy workloads have",
+             CLI::Range(1, 1000));
   bench->add_option("--size", command->value_bytes, "Bytes in each value, up to 1mb")
       ->type_name("SIZE")
       ->capture_default_str()

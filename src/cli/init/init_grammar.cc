@@ -28,18 +28,12 @@ void describe_replace(CLI::App& app, Parsed& parsed) {
   replace->add_option("OLD", out->old_host, "The machine that leaves")->required();
   replace->add_option("NEW", out->new_host, "The machine that comes; OLD again if it is rebuilt")
       ->required();
-  replace->add_option("--dir", out->directory, "The directory that 'holdfast init' wrote")
-      ->type_name("DIR")
-      ->capture_default_str()
-      ->transform(is_path())
-      ->check(is_given);
+  add_directory(*replace, out->directory, "The directory that 'holdfast init' wrote");
   replace->add_option("--host", out->any_host, "A running machine, if the directory names none")
       ->type_name("HOST");
   add_memory_limit(*replace, "The new machine's memory.limit, if not the old one's", out->memory);
-  replace->add_option("--timeout", out->seconds, "How long to wait without progress")
-      ->type_name("SECONDS")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 86'400));
+  add_number(*replace, "--timeout", out->seconds, "How long to wait without progress",
+             CLI::Range(1, 86'400), "SECONDS");
   add_access(*replace, out->access);
   replace->footer(
       "It writes the new machine's folder, prints what to run there, and waits until all copies\n"
@@ -56,21 +50,14 @@ void describe_init(CLI::App& app, Parsed& parsed) {
       ->required()
       ->check(CLI::IsMember({"group", "cluster", "add", "renew"}));
   init->add_option("HOST", out.hosts, "The name or IP address of each machine");
-  init->add_option("--dir", out.directory, "Where the files go")
-      ->type_name("DIR")
-      ->capture_default_str()
-      ->transform(is_path())
-      ->check(is_given);
+  add_directory(*init, out.directory, "Where the files go");
   CLI::Option* name =
       init->add_option("--name", out.names,
                        "A further name for all certificates, such as a load balancer's")
           ->type_name("HOST")
           ->allow_extra_args(false);
-  CLI::Option* days =
-      init->add_option("--days", out.days, "How long the machines' certificates last")
-          ->type_name("N")
-          ->capture_default_str()
-          ->check(CLI::Range(1, 3650));
+  CLI::Option* days = add_number(*init, "--days", out.days,
+                                 "How long the machines' certificates last", CLI::Range(1, 3650));
   add_memory_limit(*init, "Each machine's memory.limit, such as 8gb; by default 70%", out.memory);
   init->add_flag("--no-tls", out.plain, "Leave out TLS, for a network that you trust")
       ->excludes(name)

@@ -28,16 +28,12 @@ void describe_rotate(CLI::App& app, Parsed& parsed) {
   add_server(*rotate, "Any node or gateway", out->server);
   rotate->add_flag("--revoke", out->revoke, "Revoke the old password, and close its connections");
   const auto add_file = [rotate](const char* name, std::string& path, const char* about) {
-    return rotate->add_option(name, path, about)
-        ->type_name("FILE")
-        ->transform(is_path())
-        ->check(is_given);
+    rotate->add_option(name, path, about)->type_name("FILE")->transform(is_path())->check(is_given);
   };
   add_file("--password-file", out->password_file,
            "Take the new password from this file, or with - from standard input");
-  add_file("--dir", out->directory, "The folder of 'holdfast init', which gets the new password")
-      ->type_name("DIR")
-      ->capture_default_str();
+  add_directory(*rotate, out->directory,
+                "The folder of 'holdfast init', which gets the new password");
   add_file("--save", out->save, "Keep the new password in this file instead");
   rotate->footer(
       "The first run adds a new password. Later runs show who still uses the old one, until\n"
