@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text/parse_number.h"
+#include "cli/survey/survey.h"
 #include "cli/wait.h"
 #include "node/info_reply.h"
 #include "store/key.h"
@@ -48,10 +49,9 @@ Result<std::string> ask_whole_info(RespClient& server) {
   const Result<RespValue> info = server.ask_ok({"INFO"});
   if (!info.ok()) return info.status();
   const std::string& text = info.value().text;
-  uint64_t nodes = 0, answering = 0;
-  (void)parse_number(info_field(text, "gateway_nodes"), &nodes);
-  (void)parse_number(info_field(text, "gateway_nodes_answering"), &answering);
-  if (info_field(text, "gateway_all_slots") != "0" && answering >= nodes) return text;
+  const bool all_answer =
+      info_figure(text, "gateway_nodes_answering") >= info_figure(text, "gateway_nodes");
+  if (info_field(text, "gateway_all_slots") != "0" && all_answer) return text;
   return Status::unavailable("not all nodes behind the gateway answer; see 'holdfast status'");
 }
 

@@ -174,7 +174,7 @@ ExitCode run_reshape(const ReshapeCommand& command) {
   if (!credentials.ok()) return fail(ExitCode::kUnavailable, credentials.status().message());
   ShardFinder finder(command.server, credentials.value());
   const auto given = connect_to(command.server);
-  if (command.node != 0 && given.ok() && !members_of_group(*given.value()).empty()) {
+  if (command.node != 0 && given.ok() && members_of_group(*given.value()) > 0) {
     const Status removed = remove_member(finder, command.node);
     if (!removed.ok()) return not_ordered(removed);
     say("done");

@@ -152,7 +152,7 @@ Status Sentinels::check_master(std::string_view run_id) {
 }
 
 Status Sentinels::check_successor(RespClient& ours) {
-  if (members_of_group(ours).size() > 1) {
+  if (members_of_group(ours) > 1) {
     return Status::unavailable("they cannot watch a group, which elects its own primary");
   }
   const Result<RespValue> about = ours.ask_ok({"INFO"});

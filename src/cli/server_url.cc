@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
@@ -16,8 +15,7 @@ bool decode_url_part(std::string_view text, std::string* out) {
     auto byte = static_cast<unsigned char>(text.front());
     const size_t size = byte == '%' ? 3 : 1;
     if (text.size() < size) return false;
-    const char* end = text.data() + size;
-    if (size > 1 && std::from_chars(text.data() + 1, end, byte, 16).ptr != end) return false;
+    if (size > 1 && parse_number(text.substr(1, 2), &byte, 16) != std::errc()) return false;
     out->push_back(static_cast<char>(byte));
     text.remove_prefix(size);
   }

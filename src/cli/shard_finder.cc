@@ -96,12 +96,11 @@ uint64_t ShardFinder::data_bytes(const std::vector<Found>& shards) {
   return all;
 }
 
-std::vector<std::string> members_of_group(RespClient& server) {
+size_t members_of_group(RespClient& server) {
   const Result<Survey> survey = glance_at(server);
-  std::vector<std::string> members;
-  if (!survey.ok() || survey.value().shape != Survey::Shape::kGroup) return members;
-  for (const Address& member : survey.value().servers) members.push_back(member.to_string());
-  return members;
+  return survey.ok() && survey.value().shape == Survey::Shape::kGroup
+             ? survey.value().servers.size()
+             : 0;
 }
 
 ServerChoice at_primary(const ServerChoice& server) {

@@ -49,9 +49,8 @@ class ShardFinder {
   KnownServers servers_;
 };
 
-// "HOST:PORT" of each member of the group that the server belongs to; none for a single server.
-// Servers that merely replicate it are not members.
-std::vector<std::string> members_of_group(RespClient& server);
+// How many members the group of the server has; 0 for a single server. Replicas are not members.
+size_t members_of_group(RespClient& server);
 // ShardFinder::at_primary(), for a tool that asks only once.
 ServerChoice at_primary(const ServerChoice& server);
 Result<std::unique_ptr<RespClient>> connect_to(const ServerChoice& server);

@@ -22,9 +22,8 @@ constexpr std::string_view kS3Prefix = "s3://", kRclonePrefix = "rclone:", kFile
 
 // Gives the prefix that the text begins with, in either case; empty if there is none.
 std::string_view prefix_of_store(std::string_view text) {
-  const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
   for (const std::string_view prefix : {kS3Prefix, kRclonePrefix, kFilePrefix}) {
-    if (std::ranges::equal(text.substr(0, prefix.size()), prefix, {}, lower)) return prefix;
+    if (equals_ignoring_case(text.substr(0, prefix.size()), prefix)) return prefix;
   }
   return {};
 }

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/net/net.h"
-#include "base/text/parse_number.h"
 #include "cli/shard_finder.h"
 #include "cli/value_comparison.h"
 #include "node/info_reply.h"
@@ -72,9 +71,7 @@ std::string transaction_request(std::span<const std::vector<std::string>> comman
 Result<uint64_t> ask_evicted(RespClient& server) {
   const Result<RespValue> info = server.ask({"INFO", "stats"});
   if (!info.ok()) return info.status();
-  uint64_t keys = 0;
-  (void)parse_number(info_field(info.value().text, "evicted_keys"), &keys);
-  return keys;
+  return info_figure(info.value().text, "evicted_keys");
 }
 
 }  // namespace

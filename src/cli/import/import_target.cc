@@ -21,13 +21,6 @@ namespace {
 
 constexpr const char* kMarkerIsLost = "the target has lost this import's key";
 
-// 0 if INFO lacks it.
-uint64_t figure_of_info(std::string_view info, std::string_view name) {
-  uint64_t figure = 0;
-  (void)parse_number(info_field(info, name), &figure);
-  return figure;
-}
-
 // A payload begins with its type. Those of hashes whose fields expire are among the newest.
 bool may_time_fields(const Backlog::Command& words) {
   constexpr uint8_t kFirstTimedHash = 22;
@@ -98,7 +91,7 @@ Result<std::string> ImportTarget::read_info() {
 Result<uint64_t> ImportTarget::count_evicted() {
   const Result<std::string> info = read_info();
   if (!info.ok()) return info.status();
-  return figure_of_info(info.value(), "evicted_keys");
+  return info_figure(info.value(), "evicted_keys");
 }
 
 Result<std::map<int, uint64_t>> ImportTarget::count_keys() {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "base/text/quoted.h"
 #include "cli/key_scan.h"
 #include "cli/sentinels.h"
@@ -135,9 +136,7 @@ SourceIdentity SourceIdentity::of(std::string_view info) {
 std::vector<std::string> writers_in_client_list(std::string_view list) {
   constexpr int kMaxIdleS = 10;
   std::vector<std::string> writers;
-  while (!list.empty()) {
-    const std::string_view line = list.substr(0, list.find('\n'));
-    list.remove_prefix(std::min(list.size(), line.size() + 1));
+  for (const std::string_view line : lines_of(list)) {
     const auto field = [line](std::string_view name) {
       const size_t at = line.find(name);
       const std::string_view rest = at == line.npos ? "" : line.substr(at + name.size());

@@ -19,11 +19,6 @@
 namespace holdfast {
 namespace {
 
-bool has_counted(std::string_view info, std::string_view name) {
-  const std::string_view figure = info_field(info, name);
-  return !figure.empty() && figure != "0";
-}
-
 Result<std::vector<std::string>> ask_types(RespClient& server, std::span<const std::string> keys) {
   constexpr size_t kAskedAtOnce = 1000;
   std::vector<std::string> types;
@@ -151,8 +146,8 @@ Status ImportTarget::judge_named() {
 // for the keys of all databases.
 Result<std::vector<DbKey>> ImportTarget::find_written() {
   const std::map<int, uint64_t> used = keys_by_database(info_);
-  const bool loses_keys =
-      has_timed_fields_ || has_counted(info_, "evicted_keys") || has_counted(info_, "expired_keys");
+  const bool loses_keys = has_timed_fields_ || info_figure(info_, "evicted_keys") > 0 ||
+                          info_figure(info_, "expired_keys") > 0;
   const bool has_other_databases = std::ranges::any_of(
       used, [this](const auto& each) { return !own_databases_.contains(each.first); });
   std::vector<DbKey> written, changed;

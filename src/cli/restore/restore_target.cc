@@ -86,7 +86,7 @@ Status RestoreTarget::open() {
     primaries_.push_back(std::move(client));
   }
   RespClient& first = *primaries_.front();
-  can_fail_over_ = can_fail_over_ || !layout_.starts_with("0 ") || !members_of_group(first).empty();
+  can_fail_over_ = can_fail_over_ || !layout_.starts_with("0 ") || members_of_group(first) > 0;
   const Result<RespValue> taken = first.ask({"CLIENT", "IMPORT-SOURCE", "ON"});
   if (!taken.ok()) return taken.status();
   takes_logs_ = !taken.value().error();
