@@ -29,18 +29,14 @@ constexpr CommandPlan all(Merge merge, bool writes) {
           .repeatable = !writes};
 }
 constexpr CommandPlan every_slot(Merge merge, bool writes) {
-  CommandPlan plan = all(merge, writes);
-  plan.every_slot = true;
-  return plan;
+  return with(all(merge, writes), &CommandPlan::every_slot);
 }
 constexpr CommandPlan once(CommandPlan plan) {
   plan.repeatable = false;
   return plan;
 }
 constexpr CommandPlan flushes() {
-  CommandPlan plan = every_slot(Merge::kOk, true);
-  plan.repeatable = true;
-  return plan;
+  return with(every_slot(Merge::kOk, true), &CommandPlan::repeatable);
 }
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
 // Inside MULTI it keeps its order with the changes of users, which the gateway runs.

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <map>
 
 #include "base/text/quoted.h"
@@ -33,19 +32,14 @@ struct Totals {
   std::vector<std::string> notes;
 };
 
-uint64_t number(std::string_view text) {
-  uint64_t value = 0;
-  std::from_chars(text.data(), text.data() + text.size(), value);
-  return value;
-}
-
 // `value`: "keys=1,expires=0,avg_ttl=0"
 void add_keyspace(std::string_view db, std::string_view value, Totals* totals) {
   std::array<uint64_t, 3> figures{};
   constexpr std::string_view kNames[] = {"keys=", "expires=", "avg_ttl="};
   for (size_t i = 0; i < figures.size(); ++i) {
     const size_t at = value.find(kNames[i]);
-    if (at != std::string_view::npos) figures[i] = number(value.substr(at + kNames[i].size()));
+    if (at != std::string_view::npos)
+      figures[i] = leading_number(value.substr(at + kNames[i].size()));
   }
   auto& sum = totals->keyspace[std::string(db)];
   sum[0] += figures[0];
@@ -73,7 +67,7 @@ void add_field(std::string_view name, std::string_view value, bool is_amount,
   if (known == fields->end()) {
     fields->emplace_back(name, value);
   } else if (is_count(value) && is_count(known->second)) {
-    const uint64_t one = number(known->second), other = number(value);
+    const uint64_t one = leading_number(known->second), other = leading_number(value);
     known->second = std::to_string(is_amount ? one + other : std::max(one, other));
   } else if (known->second == "noeviction" || value == "err") {
     known->second = value;
@@ -110,7 +104,8 @@ void memory_section(Totals& totals, MetricSheet& t) {
   for (const auto& [name, value] : totals.memory) {
     const auto amount = std::ranges::find_if(
         totals.memory, [&name = name](const auto& each) { return name == each.first + "_human"; });
-    t.line(name, amount == totals.memory.end() ? value : human_bytes(number(amount->second)));
+    t.line(name,
+           amount == totals.memory.end() ? value : human_bytes(leading_number(amount->second)));
   }
 }
 
@@ -157,7 +152,8 @@ void add_figures(std::string_view other, std::span<const std::string_view> names
     const size_t line = info->find("\n" + std::string(name) + ":");
     if (line == std::string::npos) continue;
     const size_t at = line + name.size() + 2, size = info->find('\r', at) - at;
-    info->replace(at, size, std::to_string(number(info->substr(at, size)) + number(value)));
+    info->replace(at, size,
+                  std::to_string(leading_number(info->substr(at, size)) + leading_number(value)));
   }
 }
 

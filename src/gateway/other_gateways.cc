@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "base/text/parse_number.h"
 #include "resp/protocol/refusals.h"
 #include "server/gateways/gateway_hub.h"
 
@@ -21,12 +20,6 @@ std::string gateway_message(MessageKind kind, uint64_t question, CommandArgs wor
   put_varint(message, question);
   for (const std::string_view word : words) put_bytes(message, word);
   return message;
-}
-
-uint64_t gateway_number(std::string_view text) {
-  uint64_t number = 0;
-  (void)parse_number(text, &number);
-  return number;
 }
 
 }  // namespace
@@ -90,7 +83,7 @@ void OtherGateways::on_push(std::string_view frame) {
   if (!cursor.next(&header) || !cursor.next(&kind)) return;
   if (kind.text == "members") {
     members_.clear();
-    while (cursor.next(&word)) members_.insert(gateway_number(word.text));
+    while (cursor.next(&word)) members_.insert(leading_number(word.text));
     members_.erase(number_);
     go_on();
   } else if (kind.text == "shared" && cursor.next(&word)) {
@@ -99,7 +92,7 @@ void OtherGateways::on_push(std::string_view frame) {
     const bool late = !std::exchange(heard_shared_, true) || cursor.next(&message);
     if (state) hooks_.on_shared(*state, late);
   } else if (kind.text == "message" && cursor.next(&word) && cursor.next(&message)) {
-    on_message(gateway_number(word.text), message.text);
+    on_message(leading_number(word.text), message.text);
   } else if (kind.text == "logins" && cursor.next(&word) && cursor.next(&message)) {
     send(GatewayHub::kHub, std::string(word.text) + " " + hooks_.report_logins(message.text));
   }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <numeric>
 
-#include "base/text/parse_number.h"
 #include "gateway/commands/families.h"
 #include "gateway/gateway.h"
 #include "gateway/session/merge.h"
@@ -14,15 +13,9 @@
 namespace holdfast {
 namespace {
 
-int64_t integer_in(std::string_view text) {
-  int64_t number = 0;
-  (void)parse_number(text, &number);
-  return number;
-}
-
 int64_t sum_of(const OtherGateways::Answers& answers) {
   int64_t sum = 0;
-  for (const std::string& answer : answers) sum += integer_in(answer);
+  for (const std::string& answer : answers) sum += leading_number<int64_t>(answer);
   return sum;
 }
 
@@ -46,7 +39,7 @@ std::string denials_of(Gateway& gateway, std::string_view argument, int protocol
     log.clear();
     reply.ok();
   } else {
-    reply_denials(log, integer_in(argument), gateway.clock().wall_ms(), reply);
+    reply_denials(log, leading_number<int64_t>(argument), gateway.clock().wall_ms(), reply);
   }
   std::string bytes;
   output.copy_to(&bytes);
@@ -63,7 +56,7 @@ std::string answer_about_clients(Gateway& gateway, CommandArgs words) {
   }
   if (what == "client|pause" && words.size() > 2) {
     const bool writes_only = words.size() > 3 && equals_ignoring_case(words[3], "write");
-    gateway.front().begin_pause(now_ms, integer_in(words[2]), writes_only);
+    gateway.front().begin_pause(now_ms, leading_number<int64_t>(words[2]), writes_only);
     gateway.pause_keeper().begun();
   }
   if (what == "client|unpause") {
@@ -82,7 +75,8 @@ std::string answer_about_clients(Gateway& gateway, CommandArgs words) {
 void Gateway::answer_question(CommandArgs words, const OtherGateways::Reply& reply) {
   const std::string_view what = words[0];
   const auto client = [&](size_t i) {
-    return i < words.size() ? session(static_cast<uint64_t>(integer_in(words[i]))) : nullptr;
+    return i < words.size() ? session(static_cast<uint64_t>(leading_number<int64_t>(words[i])))
+                            : nullptr;
   };
   if (what == "client|unblock" && client(2) != nullptr) {
     const bool with_error = words.size() > 3 && equals_ignoring_case(words[3], "error");
@@ -97,7 +91,7 @@ void Gateway::answer_question(CommandArgs words, const OtherGateways::Reply& rep
   }
   if (what == "script-load" && words.size() == 2) scripts_.add(words[1])->named = true;
   if (what == "scripts-wanted" && words.size() == 2) {  // Each gateway asks this when it starts.
-    const auto asker = static_cast<uint64_t>(integer_in(words[1]));
+    const auto asker = static_cast<uint64_t>(leading_number<int64_t>(words[1]));
     pause_keeper_.hand_to(asker);
     for (const std::string_view text : scripts_.to_hand_on()) {
       others_.tell(asker, std::array<std::string_view, 2>{"script-load", text});

@@ -56,7 +56,6 @@ bool go_as_one_command(GatheredRequests requests) {
                               : requests[0].arguments > 0 && requests[0].writes;
 }
 
-// Released nodes do not know GATEWAY GATHERED.
 Async<std::string> ask_home(GatewaySession& session, GatheredRequests requests, bool is_joint) {
   Question how{
       .slot = static_cast<SlotId>(requests[0].slot), .apart = true, .fails_fast = is_joint};

@@ -147,20 +147,9 @@ Async<> change_index(GatewaySession& session, CommandArgs args, std::string_view
   session.replies.ok();
 }
 
-Async<> index_create(GatewaySession& session, ClientRequest& request) {
-  return change_index(session, request.args, kIndexExists);
-}
-
-Async<> index_alter(GatewaySession& session, ClientRequest& request) {
-  return change_index(session, request.args, kFieldsExist);
-}
-
-Async<> alias_add(GatewaySession& session, ClientRequest& request) {
-  return change_index(session, request.args, kAliasExists);
-}
-
-Async<> alias_delete(GatewaySession& session, ClientRequest& request) {
-  return change_index(session, request.args, kNoAlias);
+template <const std::string_view& kIfNone>
+Async<> index_change(GatewaySession& session, ClientRequest& request) {
+  return change_index(session, request.args, kIfNone);
 }
 
 Async<> index_change_quietly(GatewaySession& session, ClientRequest& request) {
@@ -359,14 +348,14 @@ constexpr CommandPlan on_index(CommandPlan::Handler handler, bool writes) {
 }
 
 constexpr PlanRow kSearchPlans[] = {
-    {"ft.create", on_index(index_create, true)},
+    {"ft.create", on_index(index_change<kIndexExists>, true)},
     {"ft._createifnx", on_index(index_change_quietly, true)},
     {"ft.dropindex", on_index(index_drop, true)},
     {"ft._dropindexifx", on_index(index_change_quietly, true)},
-    {"ft.alter", on_index(index_alter, true)},
-    {"ft.aliasadd", on_index(alias_add, true)},
+    {"ft.alter", on_index(index_change<kFieldsExist>, true)},
+    {"ft.aliasadd", on_index(index_change<kAliasExists>, true)},
     {"ft.aliasupdate", on_index(index_change_quietly, true)},
-    {"ft.aliasdel", on_index(alias_delete, true)},
+    {"ft.aliasdel", on_index(index_change<kNoAlias>, true)},
     {"ft._alterifnx", on_index(index_change_quietly, true)},
     {"ft._aliasaddifnx", on_index(index_change_quietly, true)},
     {"ft._aliasdelifx", on_index(index_change_quietly, true)},

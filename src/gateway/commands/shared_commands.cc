@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include <charconv>
 #include "base/log.h"
 #include "base/text/parse_number.h"
 #include "gateway/commands/families.h"
@@ -308,10 +307,8 @@ Async<> accept_deployment(GatewaySession& session, ClientRequest& request) {
   if (!accept) {
     co_return session.replies.error("ERR GATEWAY ACCEPT is for a gateway that runs alone");
   }
-  const std::string_view word = request.args[2];
   Identity identity = 0;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), identity, 16);
-  if (error != std::errc() || end != word.data() + word.size() ||
+  if (parse_number(request.args[2], &identity, 16) != std::errc() ||
       !session.nodes.context.deployment.has_refused(identity)) {
     co_return session.replies.error(
         "ERR this gateway has refused no deployment with that identity: see holdfast status");

@@ -24,6 +24,7 @@
 #include "base/metrics.h"
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
+#include "base/text/parse_number.h"
 #include "gateway/nodes/node_call.h"
 #include "gateway/nodes/node_greeting.h"
 #include "gateway/nodes/own_deployment.h"
@@ -40,6 +41,13 @@ class Backend;
 inline constexpr std::string_view kUnreachableNode = "CLUSTERDOWN node ";
 
 std::string encode_command(std::initializer_list<std::string_view> words);
+// The number with which a text from a node or another gateway begins; 0 if there is none.
+template <typename N = uint64_t>
+N leading_number(std::string_view text) {
+  N number = 0;
+  (void)parse_number(text, &number);
+  return number;
+}
 // The text of an error reply, without "-" and line end; empty for any other reply.
 inline std::string_view error_in(std::string_view reply) {
   return reply.starts_with('-') ? reply.substr(1, reply.find('\r') - 1) : std::string_view();

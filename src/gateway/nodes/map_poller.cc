@@ -31,8 +31,7 @@ std::string host_and_port(std::string_view host, int64_t port, const std::string
 bool read_integer(ReplyCursor& cursor, int64_t* value) {
   ReplyElement element;
   if (!cursor.next(&element) || element.kind != ':') return false;
-  const std::string digits(element.text);
-  *value = std::strtoll(digits.c_str(), nullptr, 10);
+  *value = leading_number<int64_t>(element.text);
   return true;
 }
 
