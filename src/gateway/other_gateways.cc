@@ -88,8 +88,7 @@ void OtherGateways::on_push(std::string_view frame) {
     go_on();
   } else if (kind.text == "shared" && cursor.next(&word)) {
     const std::optional<SharedState> state = SharedState::decode(word.text);
-    // A released hub does not say that it is late.
-    const bool late = !std::exchange(heard_shared_, true) || cursor.next(&message);
+    const bool late = cursor.next(&message);
     if (state) hooks_.on_shared(*state, late);
   } else if (kind.text == "message" && cursor.next(&word) && cursor.next(&message)) {
     on_message(leading_number(word.text), message.text);

@@ -89,7 +89,6 @@ class OtherGateways {
   const Hooks hooks_;
   State state_ = State::kAlone;
   bool settled_ = false;
-  bool heard_shared_ = false;
   bool joins_again_ = false;  // the hub has refused for a reason that passes, such as LOADING
   MonoTime joined_at_;
   std::optional<MonoTime> new_until_;
