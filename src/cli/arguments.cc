@@ -85,19 +85,16 @@ void add_access(CLI::App& app, ServerChoice& out) {
   if (authority != nullptr && *authority != '\0') out.ca_file = authority;
   app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
   app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
-  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
-      ->type_name("FILE")
-      ->transform(is_path());
+  const auto add_file = [&](const char* name, std::string& path, const char* about) {
+    app.add_option(prefix + name, path, about)->type_name("FILE")->transform(is_path());
+  };
+  add_file("cacert", out.ca_file, "Use TLS, and trust the authorities in this file");
   app.add_flag(prefix + "check-names", out.tls)->group("");  // the default, since 0.4.0
   app.add_flag_callback(
       prefix + "no-check-names", [&out] { out.check_names = false; },
       "Accept a certificate that does not name the host");
-  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
-      ->type_name("FILE")
-      ->transform(is_path());
-  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
-      ->type_name("FILE")
-      ->transform(is_path());
+  add_file("cert", out.cert_file, "Use TLS, and present this client certificate");
+  add_file("key", out.key_file, "The certificate's key, if it is in a separate file");
 }
 
 void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {

@@ -255,8 +255,7 @@ Result<bool> compare(const CompareCommand& command) {
 ExitCode run_compare(const CompareCommand& command) {
   const Result<bool> equal = compare(command);
   if (equal.ok()) return equal.value() ? ExitCode::kOk : ExitCode::kUnhealthy;
-  const bool usage = equal.status().code() == Code::kInvalid;
-  return fail(usage ? ExitCode::kUsage : ExitCode::kUnavailable, equal.status().message());
+  return fail(equal.status());
 }
 
 }  // namespace holdfast

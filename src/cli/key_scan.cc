@@ -33,6 +33,15 @@ Result<uint64_t> probe_database(RespClient& server, int db, int* selected) {
 
 }  // namespace
 
+uint64_t number_after(std::string_view name, std::string_view text) {
+  const size_t at = text.find(name);
+  if (at == text.npos) return 0;
+  text.remove_prefix(at + name.size());
+  uint64_t number = 0;
+  return parse_number(text.substr(0, text.find_first_of(",\r")), &number) == std::errc() ? number
+                                                                                         : 0;
+}
+
 std::map<int, uint64_t> keys_by_database(std::string_view info) {
   constexpr std::string_view kName = "db", kCount = "keys=";
   std::map<int, uint64_t> found;
@@ -40,7 +49,7 @@ std::map<int, uint64_t> keys_by_database(std::string_view info) {
     int db = 0;
     if (!name.starts_with(kName) || !value.starts_with(kCount)) continue;
     if (parse_number(name.substr(kName.size()), &db) != std::errc()) continue;
-    (void)parse_number(value.substr(0, value.find(',')).substr(kCount.size()), &found[db]);
+    found[db] = number_after(kCount, value);
   }
   return found;
 }

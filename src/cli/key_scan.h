@@ -12,6 +12,8 @@
 
 namespace holdfast {
 
+// The number that follows `name` in a text of INFO, or 0.
+uint64_t number_after(std::string_view name, std::string_view text);
 // The number of keys in each database that a text of INFO lists.
 std::map<int, uint64_t> keys_by_database(std::string_view info);
 

@@ -162,11 +162,6 @@ ExitCode report_work(ShardFinder& finder, const ReshapeCommand& command) {
   return ExitCode::kOk;
 }
 
-ExitCode not_ordered(const Status& why) {
-  const bool refused = why.code() == Code::kInvalid;
-  return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, why.message());
-}
-
 }  // namespace
 
 ExitCode run_reshape(const ReshapeCommand& command) {
@@ -176,7 +171,7 @@ ExitCode run_reshape(const ReshapeCommand& command) {
   const auto given = connect_to(command.server);
   if (command.node != 0 && given.ok() && members_of_group(*given.value()) > 0) {
     const Status removed = remove_member(finder, command.node);
-    if (!removed.ok()) return not_ordered(removed);
+    if (!removed.ok()) return fail(removed);
     say("done");
     return ExitCode::kOk;
   }
@@ -187,7 +182,7 @@ ExitCode run_reshape(const ReshapeCommand& command) {
     const Status ordered = command.node == 0 ? spread(survey.value())
                                              : order(*survey.value().leader,
                                                      {"NODE", verb, std::to_string(command.node)});
-    if (!ordered.ok()) return not_ordered(ordered);
+    if (!ordered.ok()) return fail(ordered);
   }
   if (command.node == 0) pause_ms(kReportsMs);
   return report_work(finder, command);

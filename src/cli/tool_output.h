@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "base/status.h"
 #include "node/exit_codes.h"
 
 namespace holdfast {
@@ -22,6 +23,11 @@ void say(fmt::format_string<Args...> format, Args&&... args) {
 inline ExitCode fail(ExitCode code, const std::string& why) {
   std::fprintf(stderr, "holdfast: %s\n", why.c_str());
   return code;
+}
+// For a tool whose error kInvalid means a mistake on the command line.
+inline ExitCode fail(const Status& why) {
+  return fail(why.code() == Code::kInvalid ? ExitCode::kUsage : ExitCode::kUnavailable,
+              why.message());
 }
 
 // A line on a terminal that is written anew each second. A log gets a line every ten seconds.

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "base/text/quoted.h"
 #include "cli/key_scan.h"
@@ -33,15 +32,8 @@ bool may_time_fields(const Backlog::Command& words) {
 // "db0:keys=3,expires=1,avg_ttl=0"
 void KeyTotals::add(std::string_view info, int db) {
   const std::string_view line = info_field(info, "db" + std::to_string(db));
-  const auto figure = [line](std::string_view name) {
-    const std::string_view rest = line.substr(std::min(line.find(name), line.size()));
-    uint64_t number = 0;
-    if (!rest.empty())
-      (void)parse_number(rest.substr(0, rest.find(',')).substr(name.size()), &number);
-    return number;
-  };
-  keys += figure("keys=");
-  expiring += figure("expires=");
+  keys += number_after("keys=", line);
+  expiring += number_after("expires=", line);
 }
 
 void KeyTotals::subtract(const RespValue& time_left) {

@@ -189,9 +189,7 @@ ExitCode run_init(const InitCommand& command) {
   Result<SetupFolder> setup = SetupFolder::at(command.directory);
   if (setup.ok()) setup.value().days = command.days;
   const Status status = setup.ok() ? Initializer(command, setup.value()).run() : setup.status();
-  if (status.ok()) return ExitCode::kOk;
-  return fail(status.code() == Code::kInvalid ? ExitCode::kUsage : ExitCode::kUnavailable,
-              status.message());
+  return status.ok() ? ExitCode::kOk : fail(status);
 }
 
 }  // namespace holdfast

@@ -354,8 +354,7 @@ ExitCode run_replace(const ReplaceCommand& command) {
   const Status status = replace_machine(command);
   if (status.ok()) return ExitCode::kOk;
   std::fflush(stdout);
-  return fail(status.code() == Code::kInvalid ? ExitCode::kUsage : ExitCode::kUnavailable,
-              status.message());
+  return fail(status);
 }
 
 }  // namespace holdfast

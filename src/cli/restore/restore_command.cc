@@ -459,8 +459,7 @@ Status check_may_replace(const std::filesystem::path& path) {
 
 ExitCode give_up(const Status& status) {
   if (status.code() == Code::kCorrupt) return fail(ExitCode::kDataError, status.message());
-  const bool usage = status.code() == Code::kInvalid;
-  return fail(usage ? ExitCode::kUsage : ExitCode::kUnavailable, status.message());
+  return fail(status);
 }
 
 }  // namespace

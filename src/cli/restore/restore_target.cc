@@ -7,7 +7,6 @@
 #include <array>
 
 #include "base/io/real_disk.h"
-#include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/file_visitors.h"
@@ -22,16 +21,6 @@
 
 namespace holdfast {
 namespace {
-
-// The number that follows `name` in a text of INFO, or 0.
-uint64_t number_after(std::string_view name, std::string_view text) {
-  const size_t at = text.find(name);
-  if (at == text.npos) return 0;
-  text.remove_prefix(at + name.size());
-  uint64_t number = 0;
-  return parse_number(text.substr(0, text.find_first_of(",\r")), &number) == std::errc() ? number
-                                                                                         : 0;
-}
 
 // Any other refusal counts as an empty list, because the user may lack the right.
 Result<RespValue> ask_unless_passing(RespClient& server, const std::vector<std::string>& words) {

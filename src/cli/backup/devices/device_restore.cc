@@ -7,20 +7,15 @@
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/devices/device_replay.h"
 #include "cli/backup/moment.h"
+#include "cli/restore/restore_preview.h"
 #include "cli/tool_output.h"
 #include "cli/wait.h"
-#include "store/glob.h"
 
 namespace holdfast {
 namespace {
 
 // A continuous backup that is killed has its devices a few seconds behind its keys.
 constexpr int64_t kUsualDeviceLagMs = 10'000;
-
-bool is_device_wanted(const RestoreCommand& command, std::string_view name) {
-  const auto matches = [name](const std::string& pattern) { return glob_match(pattern, name); };
-  return command.patterns.empty() || std::ranges::any_of(command.patterns, matches);
-}
 
 Result<ExitCode> restore_device(ObjectStore& store, DeviceLink& target,
                                 const RestoreCommand& command, const DeviceCopy& copy,
@@ -59,7 +54,7 @@ Result<ExitCode> restore_device_copies(Disk& disk, const RestoreCommand& command
   ExitCode worst = ExitCode::kOk;
   Status damage;
   for (DeviceCopy& copy : device_copies_at(all, moment_ms)) {
-    if (!is_device_wanted(command, copy.device.name)) continue;
+    if (!is_chosen(command, copy.device.name)) continue;
     for (const DeviceCopy& other : all) {
       if (other.device == copy.device) copy.fence = std::max(copy.fence, other.fence);
     }
@@ -110,7 +105,7 @@ bool restores_a_device(Disk& disk, const RestoreCommand& command, const std::str
                        int64_t moment_ms) {
   const Result<DeviceCopies> all = read_device_copies(disk, small_files);
   const auto is_wanted = [&](const DeviceCopy& copy) {
-    return is_device_wanted(command, copy.device.name);
+    return is_chosen(command, copy.device.name);
   };
   return command.devices && all.ok() &&
          std::ranges::any_of(device_copies_at(all.value(), moment_ms), is_wanted);
@@ -123,7 +118,7 @@ Result<ExitCode> restore_devices(Disk& disk, const RestoreCommand& command,
   ExitCode worst = ExitCode::kOk;
   for (const std::string& name : devices_without_copy(disk, small_files, moment_ms)) {
     const size_t begin = name.find('"') + 1;
-    if (!is_device_wanted(command, name.substr(begin, name.rfind('"') - begin))) continue;
+    if (!is_chosen(command, name.substr(begin, name.rfind('"') - begin))) continue;
     say("left out: {}: {}", name,
         all.ok() ? "the backup has no copy of it at that moment; 'holdfast verify' lists the copies"
                  : all.status().message());
