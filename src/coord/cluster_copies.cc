@@ -17,10 +17,6 @@ constexpr Duration kCopiesPlanTime = 100ms;
 // A shard's primary is left where it is for so long after a change, unless there is trouble.
 constexpr Duration kCalmTime = 10s;
 
-bool has(const std::vector<Member>& members, const Member& member) {
-  return std::ranges::find(members, member) != members.end();
-}
-
 }  // namespace
 
 // The learner has all that there was when it was first looked at, and nearly all that came since.
@@ -54,12 +50,12 @@ bool ClusterCore::change_members(const ClusterShard& shard, Shard& state, Action
   }
   Member to = view.primary;
   const NodeRecord* node = map_.node(to.node);
-  if (!has(next, to) || node == nullptr || steps_back(node->state)) {
+  if (!std::ranges::contains(next, to) || node == nullptr || steps_back(node->state)) {
     ClusterShard stays = shard;
     std::erase_if(stays.record.active.members,
-                  [&](const Member& each) { return !has(next, each); });
+                  [&](const Member& each) { return !std::ranges::contains(next, each); });
     to = choose_preferred(stays, view.primary.node);
-    if (!to.valid() && has(next, view.primary)) to = view.primary;
+    if (!to.valid() && std::ranges::contains(next, view.primary)) to = view.primary;
     if (!to.valid()) {  // all that stay drain: one of them leads all the same
       const auto stay = std::ranges::find_if(next, was_member);
       to = stay == next.end() ? Member{} : *stay;
@@ -83,7 +79,7 @@ bool ClusterCore::learners_on_their_way() {
                        !steps_back(node->state) &&
                        nodes_.silence(learner.node, now_) < options_.replace_after;
     ClusterShard* wished = wished_.shard(shard.id);
-    const bool stays = (there && has(copies_.keep(shard, members), learner)) ||
+    const bool stays = (there && std::ranges::contains(copies_.keep(shard, members), learner)) ||
                        !shards_[shard.id].change->idle() || wished == nullptr ||
                        wished->learner != learner;
     any = any || stays;

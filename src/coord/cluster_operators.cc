@@ -95,9 +95,7 @@ Status ClusterCore::can_stop(NodeId node, BootTime now) const {
   if (map_.node(node) == nullptr) return Status::not_found("no such node");
   for (const ClusterShard& shard : map_.shards) {
     const View& view = shard.record.active;
-    const bool member =
-        std::ranges::any_of(view.members, [&](const Member& each) { return each.node == node; });
-    if (!member) continue;
+    if (!std::ranges::contains(view.members, node, &Member::node)) continue;
     if (!shards_.at(shard.id).change->idle()) {
       return Status::unavailable(of_shard(shard.id) + " changes its view");
     }

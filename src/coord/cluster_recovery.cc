@@ -116,9 +116,7 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
     record.allocated = std::max(record.allocated, replica->epoch);
     copies.push_back(node.member);
   }
-  const auto is_there = [&](const Member& member) {
-    return std::ranges::find(copies, member) != copies.end();
-  };
+  const auto is_there = [&](const Member& member) { return std::ranges::contains(copies, member); };
   const auto members = static_cast<uint32_t>(view.members.size());
   const auto lost = members - static_cast<uint32_t>(std::ranges::count_if(view.members, is_there));
   // Recovered once, and not finished: its members are all copies that there were.

@@ -383,8 +383,7 @@ struct Orders {
   Status can_leave(NodeId id) const {
     for (const ClusterShard& shard : map.shards) {
       const auto has_copy = [&shard](NodeId node) {
-        const auto& members = shard.record.active.members;
-        return std::ranges::find(members, node, &Member::node) != members.end();
+        return std::ranges::contains(shard.record.active.members, node, &Member::node);
       };
       if (shard.leaves || !has_copy(id)) continue;
       const auto left =

@@ -156,8 +156,7 @@ void ClusterAgent::look_for_coordinators() {
 }
 
 bool ClusterAgent::is_coordinator(NodeId node) const {
-  return std::ranges::any_of(coordinators_,
-                             [node](const GroupMember& each) { return each.node == node; });
+  return std::ranges::contains(coordinators_, node, &GroupMember::node);
 }
 
 // To all of them: who leads knows what to do with it.

@@ -17,10 +17,8 @@ constexpr Duration kFormTime = 100ms;
 constexpr Duration kLookInterval = 100ms;
 
 const GroupMember* find_member(const std::vector<GroupMember>& members, NodeId node) {
-  for (const GroupMember& member : members) {
-    if (member.node == node) return &member;
-  }
-  return nullptr;
+  const auto found = std::ranges::find(members, node, &GroupMember::node);
+  return found == members.end() ? nullptr : &*found;
 }
 
 bool has_node(const std::vector<Member>& members, NodeId node) {

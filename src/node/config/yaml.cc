@@ -12,6 +12,7 @@
 #include <stdexcept>
 
 #include "base/text/plain_text.h"
+#include "resp/command_table.h"
 
 namespace holdfast {
 namespace {
@@ -151,11 +152,7 @@ class Collector final : public YAML::EventHandler {
 
  private:
   bool wants_key() const { return !frames_.empty() && !have_key_ && !in_list_; }
-  std::string path_of(std::string key) const {
-    std::ranges::transform(key, key.begin(),
-                           [](char c) { return c >= 'A' && c <= 'Z' ? char(c - 'A' + 'a') : c; });
-    return frames_.back() + key;
-  }
+  std::string path_of(std::string_view key) const { return frames_.back() + lower_case(key); }
   static int line_of(const YAML::Mark& mark) { return std::max(mark.line, 0) + 1; }
 
   void problem(const YAML::Mark& mark, std::string text) {

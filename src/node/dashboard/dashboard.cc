@@ -63,11 +63,10 @@ Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNe
   };
   if (mode == Mode::kStorage) {
     hooks.is_coordinator = [&server, map](NodeId node) {
-      const auto has = [node](const std::vector<GroupMember>& all) {
-        return std::ranges::find(all, node, &GroupMember::node) != all.end();
-      };
-      return has(server.options().cluster_coordinators) ||
-             (map() != nullptr && has(map()->coordinators));
+      return std::ranges::contains(server.options().cluster_coordinators, node,
+                                   &GroupMember::node) ||
+             (map() != nullptr &&
+              std::ranges::contains(map()->coordinators, node, &GroupMember::node));
     };
   }
   hooks.status = [&server](const FiguresExchange& figures) {

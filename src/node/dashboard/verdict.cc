@@ -290,9 +290,7 @@ class Judge {
       verdict_.restore = "no backup is known (only continuous backups are shown here)";
       return;
     }
-    const std::time_t seconds = all_.restore_ms / 1000;
-    std::tm moment{};
-    ::gmtime_r(&seconds, &moment);
+    const std::tm moment = fmt::gmtime(static_cast<std::time_t>(all_.restore_ms / 1000));
     verdict_.restore = fmt::format("to {:%F %T} UTC, {} ago", moment,
                                    rough_duration(more_.wall_ms - all_.restore_ms));
   }
