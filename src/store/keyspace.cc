@@ -107,13 +107,6 @@ uint64_t Keyspace::size_of_slot(DbId db, SlotId slot) const {
   return database.slots == nullptr ? 0 : database.slots[slot].table.size();
 }
 
-bool has_other_databases(const Keyspace& keyspace) {
-  for (DbId db = 1; db < kDbCount; ++db) {
-    if (keyspace.size(db) > 0) return true;
-  }
-  return false;
-}
-
 uint64_t Keyspace::shown_size(DbId db) const {
   uint64_t shown = databases_[db].size;
   if (db != 0) return hides(database_slot(db)) ? 0 : shown;

@@ -265,8 +265,6 @@ class Keyspace {
 // Every object of a slot, each once.
 void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
                 const std::function<void(const Object&)>& visit);
-// Whether any database but 0 has keys.
-bool has_other_databases(const Keyspace& keyspace);
 // Whether any hash has a field that expires.
 bool has_expiring_fields(Keyspace& keyspace);
 

@@ -135,7 +135,7 @@ bool MoveTarget::apply(const Pulled& chunk) {
       if (effect.type == EffectType::kRemember && mutant(Mutant::kForgetOutcomes)) continue;
       if (effect.type == EffectType::kEmptyDb && keyspace.size(effect.db) == 0) continue;
       const bool of_spread = effect.type == EffectType::kEmpty;
-      shard_.emit(of_spread ? Effect::empty_spread(keyspace, effect.value) : effect);
+      shard_.emit(of_spread ? Effect::empty(0, effect.value) : effect);
     }
     if (mutant(Mutant::kProgressApart)) {
       shard_.end_own_command("move");

@@ -146,7 +146,7 @@ void Moves::sweep() {
     if (!stray(s)) continue;
     const auto first = static_cast<SlotId>(s);
     while (s + 1 < kSlotCount && !held[s + 1]) ++s;
-    emit(Effect::empty_spread(keyspace, slots_image({first, static_cast<SlotId>(s)})));
+    emit(Effect::empty(0, slots_image({first, static_cast<SlotId>(s)})));
   }
   shard_.submit();
 }

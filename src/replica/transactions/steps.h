@@ -54,10 +54,9 @@ struct ShardCall {
     kApply,        // `effects` change `keys`, and raise `events`.
     kCheckWatch,   // The reply is 1 if the client named in `words` still watches all `keys`.
     // The command in `words` reads all keys of the shard, which must have the slots that `effects`
-    // names: all of them for KEYS, and that of the cursor for SCAN. Needs StoreFormat::kOf02.
+    // names: all of them for KEYS, and that of the cursor for SCAN.
     kReadAll,
-    // The result of the second has, as its effects, the Tally since the first. Both need
-    // StoreFormat::kOf02.
+    // The result of the second has, as its effects, the Tally since the first.
     kBeginTally,
     kEndTally,
   };
@@ -68,13 +67,12 @@ struct ShardCall {
   std::vector<LockedKey> keys = {};
   std::vector<std::string> words = {};
   std::string effects = {};
-  // The call is made for one of several requests, which go alone if their replies are long. Needs
-  // StoreFormat::kOf02.
+  // The call is made for one of several requests, which go alone if their replies are long.
   bool brief = false;
   // The client's command is not refused when memory is full, or when the device is, so this call
-  // must not be either. Both need StoreFormat::kOf03.
+  // must not be either.
   bool despite_memory = false, despite_device = false;
-  // Events go with the effects on lent keys. Needs StoreFormat::kOf03.
+  // Events go with the effects on lent keys.
   bool passes_events = false;
   std::vector<KeyEvent> events = {};
   bool operator==(const ShardCall&) const = default;

@@ -254,8 +254,7 @@ void database_flush(CommandContext& c, const Within& within, DbId db) {
       continue;
     }
     for (const HeldSlots& held : std::vector(keyspace.catalog().holdings().slots)) {
-      c.server.feeds().flush(*shard, Effect::empty_spread(keyspace, slots_image(held.slots)),
-                             followed);
+      c.server.feeds().flush(*shard, Effect::empty(0, slots_image(held.slots)), followed);
     }
   }
 }

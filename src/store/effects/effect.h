@@ -106,10 +106,6 @@ struct Effect {
   static Effect empty(DbId db, std::string_view slots) {
     return {EffectType::kEmptyDb, db, {}, 0, 0, slots};
   }
-  // Empties slots of database 0, in a form that older versions read if that has the same result.
-  static Effect empty_spread(const Keyspace& keyspace, std::string_view slots) {
-    return has_other_databases(keyspace) ? empty(0, slots) : empty(slots);
-  }
   static Effect share(std::string_view state) { return {EffectType::kShare, 0, {}, 0, 0, state}; }
   static Effect map_databases(std::string_view map) {
     return {EffectType::kMapDatabases, 0, {}, 0, 0, map};

@@ -23,7 +23,6 @@ inline constexpr size_t kEntryHeaderBytes = 44;
 // before.
 inline constexpr uint8_t kEntryVersion = 2;
 inline constexpr uint8_t kEntryVersionSlots = 4;         // kHold and kEmpty
-inline constexpr uint8_t kEntryVersionShared = 6;        // kEmptyDb and kShare
 inline constexpr uint8_t kEntryVersionTransactions = 8;  // pledges and decisions
 inline constexpr uint8_t kEntryVersionUsers = 9;         // kRename
 inline constexpr uint8_t kEntryVersionDistinct = 10;     // all effects

@@ -39,7 +39,7 @@ TEST_CASE("databases: slots of database 0 are emptied without those of other dat
   const std::string slots = slots_image(kAllSlots);
   apply(Effect::put_string(0, key, "value", 0), 1, keyspace);
   apply(Effect::put_string(3, key, "value", 0), 2, keyspace);
-  apply(Effect::empty_spread(keyspace, slots), 3, keyspace);
+  apply(Effect::empty(0, slots), 3, keyspace);
   CHECK((keyspace.size(0) == 0 && keyspace.size(3) == 1));
 }
 
