@@ -47,7 +47,6 @@ void PeerConn::close() {
   const std::lock_guard lock(shared_.sending);
   std::erase(shared_.open, this);
   conn_.reset();
-  stats_.dropped_down += urgent_.size() + bulk_.size();
 }
 
 void PeerConn::lost(const std::string& why) {
@@ -77,9 +76,8 @@ void PeerConn::tick() {
 
 void PeerConn::take_pong(uint64_t token) {
   if (token != ping_ || ping_sent_at_ == MonoTime()) return;
-  stats_.last_rtt_us = std::max<int64_t>(1, (now() - std::exchange(ping_sent_at_, {})) / 1us);
-  stats_.rtt_us = stats_.rtt_us == 0 ? stats_.last_rtt_us
-                                     : stats_.rtt_us + (stats_.last_rtt_us - stats_.rtt_us) / 8;
+  const int64_t rtt_us = std::max<int64_t>(1, (now() - std::exchange(ping_sent_at_, {})) / 1us);
+  stats_.rtt_us = stats_.rtt_us == 0 ? rtt_us : stats_.rtt_us + (rtt_us - stats_.rtt_us) / 8;
   owner_.on_pong();
 }
 
@@ -102,13 +100,10 @@ void PeerConn::on_readable() {
 void PeerConn::take(std::string_view bytes) {
   decoder_.feed(bytes);
   const uint64_t before = decoder_.frames();
-  uint64_t counted = before;
   while (conn_) {
-    const Decoder::Got got = decoder_.next();
-    stats_.frames_in += decoder_.frames() - std::exchange(counted, decoder_.frames());
-    switch (got) {
+    switch (decoder_.next()) {
       case Decoder::Got::kMore:
-        if (counted == before) return;
+        if (decoder_.frames() == before) return;
         heard_at_ = now();
         if (is_within_copy()) note_delay();
         return;
@@ -167,17 +162,11 @@ bool PeerConn::send(Payload payload) {
   HF_ASSERT(conn_ != nullptr);
   const size_t size = payload.size();
   if (urgent(payload.type)) {
-    if (urgent_bytes_ + size > kMaxUrgentQueueBytes) {
-      ++stats_.dropped_full;
-      return false;
-    }
+    if (urgent_bytes_ + size > kMaxUrgentQueueBytes) return false;
     urgent_bytes_ += size;
     urgent_.push_back(std::move(payload));
   } else {
-    if (!has_room(payload.shard, payload.type)) {
-      ++stats_.dropped_full;
-      return false;
-    }
+    if (!has_room(payload.shard, payload.type)) return false;
     flow_bytes_[flow_of(payload.shard, payload.type)] += size;
     bulk_bytes_ += size;
     bulk_.push_back(std::move(payload));
@@ -215,7 +204,6 @@ bool PeerConn::frame_next() {
     return false;
   }
   writing_bytes_ += writing_.back().size();
-  ++stats_.frames_out;
   return true;
 }
 

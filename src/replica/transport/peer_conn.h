@@ -48,17 +48,11 @@ struct PeerOptions {
 // Of all connections to one node, since it was added.
 struct PeerStats {
   uint64_t connects = 0;  // handshakes that succeeded
-  uint64_t frames_in = 0;
-  uint64_t frames_out = 0;
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
   uint64_t messages_in = 0;
   uint64_t messages_out = 0;
-  uint64_t dropped_full = 0;    // not sent: the queue was full
-  uint64_t dropped_down = 0;    // not sent, or lost in a queue: no connection
-  uint64_t dropped_member = 0;  // not sent: another store than the message was for
-  int64_t rtt_us = 0;           // smoothed; 0: not known
-  int64_t last_rtt_us = 0;
+  int64_t rtt_us = 0;  // smoothed; 0: not known
 };
 
 class PeerConn;

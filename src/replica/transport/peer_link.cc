@@ -236,14 +236,8 @@ void PeerLink::on_lost(const std::string& why) {
 
 SendResult PeerLink::send(const Message& message) {
   HF_ASSERT(message.to.node == wanted_.node || message.to == kCoordinatorMember);
-  if (!conn_) {
-    ++stats_.dropped_down;
-    return SendResult::kDown;
-  }
-  if (message.to.store != 0 && message.to.store != peer().store) {
-    ++stats_.dropped_member;
-    return SendResult::kOtherMember;
-  }
+  if (!conn_) return SendResult::kDown;
+  if (message.to.store != 0 && message.to.store != peer().store) return SendResult::kOtherMember;
   return tell_store() && conn_->send(encode_message(message)) ? SendResult::kQueued
                                                               : SendResult::kFull;
 }

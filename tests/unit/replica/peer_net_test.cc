@@ -54,9 +54,7 @@ TEST_CASE("peer net: only the lower id dials; round trips are measured") {
   for (const PeerStats& stats : {two.a.stats(2), two.b.stats(1)}) {
     CHECK(stats.rtt_us >= 100);
     CHECK(stats.rtt_us <= 5000);
-    CHECK(stats.frames_in >= 16);
-    CHECK(stats.frames_out >= 16);
-    CHECK(stats.bytes_in > stats.frames_in * kFrameHeaderBytes);
+    CHECK(stats.bytes_in > 16 * kFrameHeaderBytes);
   }
 }
 
@@ -96,8 +94,6 @@ TEST_CASE("peer net: a message for a member that is gone, or for nobody") {
   CHECK(two.a.peers->send({0, 1, member(1), {2, 0x99}, Fence{}}) == SendResult::kOtherMember);
   CHECK(two.a.peers->send({0, 1, member(1), {2, 0}, Fence{}}) == SendResult::kQueued);
   CHECK(two.a.send(7, Fence{}) == SendResult::kDown);
-  CHECK(two.a.stats(2).dropped_member == 1);
-  CHECK(two.a.stats(2).dropped_down == 1);
 }
 
 TEST_CASE("peer net: Prepares keep their order, whatever the network does" *
@@ -227,7 +223,6 @@ TEST_CASE(
   }
   CHECK(seq == 11);
   CHECK(two.a.send(2, prepare(12, 1)) == SendResult::kFull);
-  CHECK(two.a.stats(2).dropped_full == 1);
   CHECK(two.a.send(2, Heartbeat{1, 1}) == SendResult::kQueued);
   two.world.run_for(2000);
   CHECK(link.has_room(0, FrameType::kPrepare));
