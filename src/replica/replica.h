@@ -29,12 +29,11 @@ class Replica final : public LogSource {
 
   // Begins, with what is there. `members`: of an elected group.
   void start(const ReplicaOptions& options, ReplicaState state, Membership members);
-  bool started() const { return core_ != nullptr; }
   // Its shard has ended: nothing more is done, and none of its log stays in memory.
   void end();
   // Keeps no more of the log in memory than this, as far as the rest can be read back.
   void shrink_log(uint64_t bytes) { core_->shrink_log(bytes); }
-  // REQUIRES: started().
+  // REQUIRES: start() was called.
   const ReplicaCore& core() const { return *core_; }
 
   // While it is absent, a replica neither hears nor says anything, as if its node were down. Its

@@ -77,24 +77,14 @@ uint16_t Shards::place_of(const Shard& shard) const {
   return static_cast<uint16_t>(found - all_.begin() + 1);
 }
 
-void Shards::take_slots(const Shard& shard) {
-  std::ranges::replace(by_slot_, place_of(shard), uint16_t{0});
-}
-
-void Shards::give_slots(const Shard& shard, SlotId first, SlotId last) {
-  HF_ASSERT(first <= last && last < kSlotCount);
-  std::fill(by_slot_.begin() + first, by_slot_.begin() + last + 1, place_of(shard));  // H1
-}
-
 void Shards::assign(const std::vector<Assigned>& all, bool always) {
   const std::vector<uint16_t> before =
       std::exchange(by_slot_, std::vector<uint16_t>(by_slot_.size()));
-  for (const Assigned& each : all) give_slots(*each.shard, each.slots.first, each.slots.last);
-  if (always || by_slot_ != before) slots_given();
-}
-
-void Shards::slots_given() {
-  if (on_slots_) on_slots_();
+  for (const auto& [shard, slots] : all) {
+    HF_ASSERT(slots.first <= slots.last && slots.last < kSlotCount);
+    std::fill_n(&by_slot_[slots.first], slots.last - slots.first + 1, place_of(*shard));  // H1
+  }
+  if (on_slots_ && (always || by_slot_ != before)) on_slots_();
 }
 
 // A cursor names a slot, and so a shard. A shard may hold keys of slots that it does not have (any

@@ -65,15 +65,7 @@ class Shards {
   void add(Shard& shard);
   // The shard serves nobody here any more. REQUIRES: slots are assigned anew right afterwards.
   void remove(Shard& shard);
-  // Of a cluster: these slots are its own from now on, and no others. `ranges`: each with `first`
-  // and `last`, which is included.
-  template <typename Ranges>
-  void set_slots(Shard& shard, const Ranges& ranges) {
-    take_slots(shard);
-    for (const auto& range : ranges) give_slots(shard, range.first, range.last);
-    slots_given();
-  }
-  // The same of all shards at once: whose a slot is that is listed twice, the later one says.
+  // Of a cluster: gives out all slots anew. If a slot is listed twice, the later entry counts.
   // Nobody is told if nothing is other than before, unless `always`.
   struct Assigned {
     Shard* shard;
@@ -122,9 +114,6 @@ class Shards {
 
  private:
   uint16_t place_of(const Shard& shard) const;
-  void take_slots(const Shard& shard);
-  void give_slots(const Shard& shard, SlotId first, SlotId last);
-  void slots_given();
 
   const bool in_cluster_;
   Shard* only_ = nullptr;

@@ -29,7 +29,6 @@ class Arguments {
   explicit Arguments(Words words) : rest_(words) {}
 
   bool at_end() const { return rest_.empty(); }
-  size_t left() const { return rest_.size(); }
   // The message of a fault is the whole error reply.
   const Status& status() const { return status_; }
   void fail(std::string error) {

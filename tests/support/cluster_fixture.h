@@ -63,17 +63,24 @@ class ClusterFixture {
     const auto found = made.engine->open();
     REQUIRE(made.shard.recover(recovered_shard(found.value(), id)).ok());
     shards_.add(made.shard);
-    std::vector<Range> ranges;
+    std::vector<SlotRange> ranges;
     for (int slot = 0; slot < kSlotCount; ++slot) {
       const auto at = static_cast<SlotId>(slot);
       if (owner(at) + 1 == id) ranges.push_back({at, at});
     }
-    shards_.set_slots(made.shard, ranges);
+    set_slots(made.shard, ranges);
     return made.shard;
   }
-  struct Range {
-    SlotId first, last;
-  };
+  // From now on the shard has these slots, and no others.
+  void set_slots(Shard& taker, const std::vector<SlotRange>& ranges) {
+    std::vector<Shards::Assigned> all;
+    for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+      Shard* other = shards_.of_slot(slot);
+      if (other != nullptr && other != &taker) all.push_back({other, {slot, slot}});
+    }
+    for (const SlotRange& range : ranges) all.push_back({&taker, range});
+    shards_.assign(all, true);
+  }
 
  private:
   struct Hosted {

@@ -24,8 +24,6 @@ class CoordinatedCore final : public ReplicaCore {
   CoordinatedCore(const ReplicaOptions& options, ReplicaState state, LogSource& source,
                   Random& random, BootTime now);
 
-  const View& view() const { return view_; }  // the newest that named this replica its primary
-
  private:
   void policy_tick() override;
   bool policy_message(const Message& message) override;
@@ -41,7 +39,7 @@ class CoordinatedCore final : public ReplicaCore {
   void adopt(const View& view);
 
   const Epoch restored_epoch_;  // promised before the start
-  View view_;
+  View view_;                   // the newest that named this replica its primary
   Member learner_;
   BootTime ready_sent_at_ = kNever;
   std::optional<Message> fence_;  // put off by commits_first()

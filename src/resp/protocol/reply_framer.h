@@ -26,8 +26,6 @@ class ReplyFramer {
 
   // The first byte of the reply that feed() took bytes of last.
   char kind() const { return kind_; }
-  // Between the first and the last byte of a reply.
-  bool inside() const { return left_ > 0; }
 
  private:
   static constexpr uint64_t kMaxElements = uint64_t{1} << 40;

@@ -48,7 +48,6 @@ std::vector<std::string> frames(std::string_view bytes, size_t step) {
       current.append(piece.substr(0, used));
       CHECK(framer.kind() == current[0]);
       piece.remove_prefix(used);
-      CHECK(framer.inside() == (outcome == ReplyFramer::Outcome::kMore));
       if (outcome == ReplyFramer::Outcome::kDone) found.push_back(std::exchange(current, {}));
     }
   }

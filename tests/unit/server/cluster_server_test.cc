@@ -138,13 +138,13 @@ TEST_CASE("cluster server: a shard that is added, and slots that change hands, c
   waiter->send({"BLPOP", f.key(1, 3, "list"), "0"});
   CHECK(waiter->received().empty());
   const SlotId slot = slot_of(f.key(1));
-  f.shards().set_slots(third, std::vector<ClusterFixture::Range>{{slot, slot}});
+  f.set_slots(third, {{slot, slot}});
   CHECK(waiter->received().empty());  // another slot
   CHECK(f.run({"GET", f.key(1)}) == "$-1\r\n");
   CHECK(f.run({"SET", f.key(1), "there"}) == "+OK\r\n");
   CHECK(third.keyspace().size(0) == 1);
   const SlotId other = slot_of(f.key(1, 3));
-  f.shards().set_slots(third, std::vector<ClusterFixture::Range>{{slot, slot}, {other, other}});
+  f.set_slots(third, {{slot, slot}, {other, other}});
   CHECK(waiter->received() == "-CLUSTERDOWN Hash slot not served\r\n");
 }
 
@@ -157,7 +157,7 @@ TEST_CASE("cluster server: of a shard that is hosted no more nothing stays in me
   Shard& gone = f.shard(1);
   gone.replica()->step(LeftOut{5});
   f.shards().remove(gone);
-  f.shards().set_slots(f.shard(0), std::vector<ClusterFixture::Range>{{0, 100}});
+  f.set_slots(f.shard(0), {{0, 100}});
   gone.end();
   f.advance_ms(10);
   CHECK(waiter->received()[0] == '-');
@@ -219,8 +219,7 @@ TEST_CASE("cluster server: a slot that is served at last does not change the ord
   CHECK(client->received() == "-CLUSTERDOWN Hash slot not served\r\n");
   const SlotId last = kSlotCount - 1;
   const SlotId other = slot_of(f.key(1));
-  f.shards().set_slots(f.shard(1),
-                       std::vector<ClusterFixture::Range>{{other, other}, {last, last}});
+  f.set_slots(f.shard(1), {{other, other}, {last, last}});
   f.engine(0).stop_holding();
   f.release_all(0);
   CHECK(client->received() ==
@@ -294,7 +293,7 @@ TEST_CASE("cluster server: a scan that goes by slots ends where they are elsewhe
   CHECK(scan(&cursor) == 0);
   CHECK(cursor == stays);
   const SlotId slot = kSlotCount - 1;
-  f.shards().set_slots(f.shard(1), std::vector<ClusterFixture::Range>{{slot, slot}});
+  f.set_slots(f.shard(1), {{slot, slot}});
   CHECK(scan(&cursor) == 0);
   CHECK(cursor == ScanCursor::kEnd);
 }
