@@ -5,6 +5,7 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <string_view>
 #include <vector>
@@ -82,10 +83,7 @@ Status lock_status(const std::string& directory, const rocksdb::Status& status) 
 }
 
 bool starts_with_any(std::string_view name, std::initializer_list<std::string_view> beginnings) {
-  for (const std::string_view beginning : beginnings) {
-    if (name.starts_with(beginning)) return true;
-  }
-  return false;
+  return std::ranges::any_of(beginnings, [name](auto first) { return name.starts_with(first); });
 }
 
 // Whether `directory` has a database; if not, it has nothing else either. What RocksDB makes before

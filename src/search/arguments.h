@@ -2,6 +2,7 @@
 // the end, so a parser needs to look at status() only once.
 #pragma once
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <initializer_list>
@@ -51,10 +52,7 @@ class Arguments {
     return true;
   }
   bool take_any(std::initializer_list<std::string_view> words) {
-    for (const std::string_view word : words) {
-      if (take(word)) return true;
-    }
-    return false;
+    return std::ranges::any_of(words, [this](std::string_view word) { return take(word); });
   }
   Words next(uint64_t count) {
     if (count > rest_.size()) fail("ERR too few arguments after " + std::string(option_));

@@ -6,12 +6,6 @@
 namespace holdfast {
 namespace {
 
-std::string directory_of(const std::string& path) {
-  const size_t slash = path.find_last_of('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
-
 Status write_whole(Disk& disk, const std::string& path, std::string_view like,
                    std::span<const char> content) {
   auto file = disk.open(path, {.create = true, .like = like});
@@ -41,6 +35,12 @@ Status write_in_place(Disk& disk, const std::string& path, std::span<const char>
 }
 
 }  // namespace
+
+std::string Disk::directory_of(const std::string& path) {
+  const size_t slash = path.find_last_of('/');
+  if (slash == std::string::npos) return ".";
+  return slash == 0 ? "/" : path.substr(0, slash);
+}
 
 Status Disk::replace_file(const std::string& path, std::span<const char> content) {
   const std::string temporary = path + ".tmp";

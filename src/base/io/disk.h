@@ -90,6 +90,9 @@ class Disk {
   // read it stays the same.
   Status replace_file(const std::string& path, std::span<const char> content);
   Result<std::string> read_file(const std::string& path);
+
+ protected:
+  static std::string directory_of(const std::string& path);
 };
 
 }  // namespace holdfast

@@ -373,12 +373,6 @@ void make_like(int fd, const std::string& path) {
   if (::fchown(fd, info.st_uid, info.st_gid) != 0) return;
 }
 
-std::string parent_of(const std::string& path) {
-  const size_t slash = path.find_last_of('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
-
 }  // namespace
 
 Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode mode) {
@@ -401,7 +395,7 @@ Status RealDisk::make_directory(const std::string& path) {
     end = std::min(path.find('/', end + 1), path.size());
     const std::string part = path.substr(0, end);
     if (::mkdir(part.c_str(), kDirectoryMode) == 0) {
-      if (Status status = sync_directory(parent_of(part)); !status.ok()) return status;
+      if (Status status = sync_directory(directory_of(part)); !status.ok()) return status;
       continue;
     }
     const int error_number = errno;

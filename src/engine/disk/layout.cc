@@ -4,9 +4,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include <cstdio>
-
 #include "base/codec.h"
+#include "base/text/quoted.h"
 
 // As in xxh_x86dispatch.h, which cannot be included beside an inlined xxhash.h.
 extern "C" uint64_t XXH3_64bits_withSeed_dispatch(const void* bytes, size_t size,  // NOLINT
@@ -65,12 +64,7 @@ bool sealed(std::span<const char> block) {
 
 }  // namespace
 
-std::string StoreUuid::to_string() const {
-  char text[40];
-  std::snprintf(text, sizeof text, "%016llx%016llx", static_cast<unsigned long long>(high),
-                static_cast<unsigned long long>(low));
-  return text;
-}
+std::string StoreUuid::to_string() const { return hex16(high) + hex16(low); }
 
 Hash128 hash128(std::span<const char> bytes) {
   const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());

@@ -2,6 +2,7 @@
 #include "replica/transport/peer_net.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/assert.h"
@@ -97,9 +98,7 @@ const PeerLink* PeerNet::link(NodeId node) const {
 }
 
 std::vector<NodeId> PeerNet::nodes() const {
-  std::vector<NodeId> known;
-  for (const auto& [node, link] : links_) known.push_back(node);
-  return known;
+  return links_ | std::views::keys | std::ranges::to<std::vector>();
 }
 
 std::vector<Problem> PeerNet::problems() const {

@@ -57,10 +57,6 @@ std::optional<Listed> listed_shards(CommandContext& c) {
   return listed;
 }
 
-void reply_keys(CommandContext& c, const std::vector<std::string_view>& keys) {
-  c.reply.bulks(keys);
-}
-
 void dbsize_command(CommandContext& c) {
   const Shards& shards = c.server.shards();
   const std::optional<Listed> listed = listed_shards(c);
@@ -97,7 +93,7 @@ void keys_command(CommandContext& c) {
   for (const SlotId slot : within->slots) {
     visit_slot(shards.serving(slot)->keyspace(), c.db(), slot, visit);
   }
-  reply_keys(c, keys);
+  c.reply.bulks(keys);
 }
 
 // --- SCAN ---
@@ -123,7 +119,7 @@ uint64_t keys_in_slot(const CommandContext& c, SlotId slot) {
 void reply_scan(CommandContext& c, uint64_t cursor, const std::vector<std::string_view>& keys) {
   c.reply.array(2);
   c.reply.bulk(std::to_string(cursor));
-  reply_keys(c, keys);
+  c.reply.bulks(keys);
 }
 
 void scan_command(CommandContext& c) {
