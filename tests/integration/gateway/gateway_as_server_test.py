@@ -98,7 +98,7 @@ def test_status_at_a_gateway_whose_server_is_down_gives_a_verdict():
         done = subprocess.run([BINARY, "status", "--json", "--port", str(gateway.port)],
                               capture_output=True, text=True, timeout=60, check=False)
         check_equal(done.returncode, 1, done.stdout + done.stderr)
-        check(json.loads(done.stdout)["cluster"]["problems"], done.stdout)
+        check(json.loads(done.stdout)["problems"], done.stdout)
 
 
 def test_clients_of_a_gateway_port_go_on_while_its_server_changes_ports():
