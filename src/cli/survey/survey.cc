@@ -69,8 +69,11 @@ void glance_at_group(RespClient& server, std::string_view info, Survey* survey) 
     primary = Address::parse(std::string(info_field(info, "master_host")) + ":" +
                              std::string(info_field(info, "master_port")));
   }
-  survey->primaries = primary.ok() ? Result<ShardPrimaries>(ShardPrimaries{{0, primary.value()}})
-                                   : Status::unavailable("the group has no primary now");
+  if (primary.ok()) {
+    survey->primaries = ShardPrimaries(1, {0, primary.value()});
+  } else {
+    survey->primaries = Status::unavailable("the group has no primary now");
+  }
 }
 
 // --- the whole survey ---
