@@ -553,14 +553,14 @@ Result<bool> Import::takes_pieces(const std::string& staged) {
                                          {"EXISTS"}});
 }
 
-// A server that does not tell its feeds is taken to have none.
+// For a rename, the feeds of all databases count. A server that does not tell is taken to have
+// none.
 Result<bool> Import::is_in_feed(std::string_view name) {
   const std::vector<RdbPiece::Command> list = {{"FEED", "LIST"}};
   const Result<RespValue> feeds = sender_.run(target_db(), name, list);
   if (!feeds.ok()) return feeds.status();
   return std::ranges::any_of(feeds.value().elements, [&](const RespValue& feed) {
-    return std::cmp_equal(feed.field("db").number, target_db()) &&
-           glob_match(feed.field("match").text, name);
+    return glob_match(feed.field("match").text, name);
   });
 }
 
@@ -618,8 +618,9 @@ Status Import::put_piece(bool last) {
             ? RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(kIncompleteKeyMs)}
             : RdbPiece::Command{"PEXPIRE", staged_, kDayMs});
   }
-  commands.push_back({"PEXPIRETIME", staged_});
-  const Result<RespValue> answer = run_on_key(commands);
+  // The question follows by itself, because only a lone command can read its pages in turns.
+  Result<RespValue> answer = commands.empty() ? RespValue() : run_on_key(commands);
+  if (answer.ok() && !answer.value().error()) answer = run_on_key({{"PEXPIRETIME", staged_}});
   if (!answer.ok()) return answer.status();
   if (answer.value().error()) return give_up_large_key("refused with " + answer.value().text);
   const int64_t until_ms = answer.value().number;
