@@ -129,7 +129,6 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
   return found;
 }
 
-// Nodes of released versions report no weights, so their clusters go by slots too.
 bool Balancer::counts_slots(const Survey& survey, BootTime now) const {
   if (!first_report_at_) return true;
   return survey.least_bytes < options_.least_bytes &&

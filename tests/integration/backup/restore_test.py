@@ -113,8 +113,9 @@ class ListTrap(Client):
 
     def __init__(self, port):
         super().__init__(port, timeout=120)
-        self("CLIENT", "SETNAME", "holdfast-gateway")  # A node allows only those to SELECT.
-        self("SELECT", 3)
+        # A node lets only gateways SELECT, but withdraws a gateway's pop when more input comes.
+        self.pipeline([("MULTI",), ("CLIENT", "SETNAME", "holdfast-gateway"), ("SELECT", 3),
+                       ("CLIENT", "SETNAME", "trap"), ("EXEC",)])
         self("LLEN", "list")
         self.send_raw(self.encode("BLMOVE", STAGED, STAGED, "RIGHT", "RIGHT", 0) +
                       self.encode("CLIENT", "PAUSE", 600_000, "WRITE"))

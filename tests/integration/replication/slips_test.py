@@ -19,6 +19,7 @@ from fixtures.slips import (KEYS, OTHER_SECRET, SECRET, SMALL, WAIT_S, ask, clon
                             keep_label_copies, kill, lone_gateway, mount, refusal, relabel, setting,
                             share_user, start, status, unmount, users, wait_for_status, write,
                             write_on)
+from fixtures.stores import Stored
 
 ALL_EMPTY = "all nodes that have started are empty"
 
@@ -250,20 +251,11 @@ def test_an_order_that_fails_does_not_let_a_node_join_strangers():
         check_equal(int(identity(empty), 16), 0, "its identity")
 
 
-def leave_unfinished_store(server, prefix):
-    """Gives the server a single server's store without a label, as 0.2.0 would leave it. A store
-    that was made for a cluster is not finished when it serves as a single server."""
-    directory = server.directory / "old"
-    directory.mkdir()
-    coordinator, listen = free_ports(2)
-    with Server(SMALL, "mode=storage", "cluster.node=2", f"cluster.listen=127.0.0.1:{listen}",
-                f"cluster.coordinators=1=127.0.0.1:{coordinator}/1", directory=directory) as made:
-        made.stop()
-    with Server(SMALL, directory=directory) as single:
-        write(single.port, prefix)
-        single.stop()
-        check(not (disk(single) / "label").exists(), "the store has a label")
-        shutil.copytree(disk(single), disk(server))
+def leave_old_store(server):
+    """Gives the server the keys of a single server of 0.2.0, which has no label."""
+    Stored("format-4", "disk").unpack(server.directory)
+    shutil.copytree(server.directory / "n1/data", disk(server),
+                    ignore=shutil.ignore_patterns("devices", "volumes", "shared.state"))
 
 
 @pytest.mark.parametrize("ends_with", ["mount", "order"])
@@ -271,11 +263,11 @@ def leave_unfinished_store(server, prefix):
 def test_machines_that_remember_do_not_begin_with_an_unlabelled_store(shape, ends_with):
     with deployment(shape) as nodes:
         servers = everyone(nodes)
-        write_on(servers[-3:], "key")
+        write_on(servers[-3:], "own")
         keep_label_copies(servers)
         kill(*servers)
         unmount(*servers)
-        leave_unfinished_store(servers[-3], "ancient")
+        leave_old_store(servers[-3])
         start(*servers)
         wait_for_status(servers[0], "is not that of the deployment in cluster.label_copy")
         if ends_with == "order":
@@ -284,8 +276,9 @@ def test_machines_that_remember_do_not_begin_with_an_unlabelled_store(shape, end
             kill(*servers)
             mount(*servers)
             start(*servers)
-        check_equal([count(door(servers[-1]), each) for each in ("key", "ancient")],
-                    [0, KEYS] if ends_with == "order" else [KEYS, 0])
+        own = count(door(servers[-1]), "own")
+        has_old_keys = wait_for("its size", lambda: ask(door(servers[-1]), "DBSIZE"), WAIT_S) > own
+        check_equal((own, has_old_keys), (0, True) if ends_with == "order" else (KEYS, False))
         wait_for("no complaint", lambda: all("label_copy" not in health(s) for s in servers),
                  WAIT_S)
 
