@@ -45,8 +45,8 @@ void read_changes(std::string_view input) {
     const std::vector<Backlog::Step> steps = Change::steps_of(words, at);
     if (!steps.empty() && change.keys.size() > steps.size()) std::abort();
     for (size_t i = 0; i < change.keys.size(); ++i) {
-      i < steps.size() ? backlog.add(change.keys[i], steps[i], at, 0)
-                       : backlog.add(change.keys[i], 0);
+      i < steps.size() ? backlog.add(change.keys[i], steps[i], at, {})
+                       : backlog.add(change.keys[i], {});
     }
     for (const DbKey& key : Change::of_event(words).keys) {
       backlog.forget(key);
@@ -54,7 +54,7 @@ void read_changes(std::string_view input) {
     }
     words.clear();
   }
-  backlog.take(SIZE_MAX, 0);
+  backlog.take(SIZE_MAX, {});
   if (backlog.keys() != 0) std::abort();
 }
 

@@ -259,8 +259,7 @@ TEST_CASE("disk engine: without room in the data file a large value goes to the 
   expect_same_after_restart(disk, store);
 }
 
-TEST_CASE(
-    "disk engine: a store of format 1 has no large values elsewhere until it is migrated") {
+TEST_CASE("disk engine: a store of format 1 has no large values elsewhere until it is migrated") {
   SimDisk disk(7);
   {
     Store store(disk);
