@@ -90,9 +90,13 @@ Status KeptLog::trim(Seq upto) {
   if (upto <= trimmed_.seq) return {};
   const Result<LogPosition> at = shard_.replica()->core().tail().position(upto);
   if (!at.ok()) return at.status();
-  trimmed_ = at.value();
-  checkpoints_left_ = kCheckpointsToFree;
+  begin_behind(at.value());
   return {};
+}
+
+void KeptLog::begin_behind(const LogPosition& last_gone) {
+  trimmed_ = last_gone;
+  if (is_device_ && last_gone.seq > 0) checkpoints_left_ = kCheckpointsToFree;
 }
 
 bool KeptLog::frees_room_now() const {

@@ -63,6 +63,8 @@ class KeptLog {
     Seq by_members;  // including those that are away
   };
 
+  // The log begins behind that entry now: after a trim, a start or a snapshot.
+  void begin_behind(const LogPosition& last_gone);
   void retire(const LogPosition& upto);
   void look(bool at_checkpoint);
   Wanted wanted() const;

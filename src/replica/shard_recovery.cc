@@ -418,10 +418,7 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
   }
   if (Status owner = check_owner(newest, replica.self); !owner.ok()) return owner;
   last_ = checkpointed_ = releasable_ = committed_.last;
-  kept_log_.trimmed_ = state.base;
-  if (options_.is_device && state.base.seq > 0) {  // a crash may have come between
-    kept_log_.checkpoints_left_ = KeptLog::kCheckpointsToFree;
-  }
+  kept_log_.begin_behind(state.base);
   ReplicaOwner& owner = *this;
   replica_ = std::make_unique<Replica>(reactor_, engine_, random, owner, options_.hooks);
   checkpoint_.on_durable([this] { return replica_->core().durable(); });
@@ -511,7 +508,8 @@ void Shard::forget_state() {
 void Shard::take_state(const LogSummary& log, const Membership& members) {
   HF_ASSERT(!serves_ && log.last.seq >= committed_.last.seq);  // S2
   committed_ = log;
-  last_ = checkpointed_ = releasable_ = checkpoint_at_ = kept_log_.trimmed_ = log.last;
+  last_ = checkpointed_ = releasable_ = checkpoint_at_ = log.last;
+  kept_log_.begin_behind(log.last);
   log_bytes_kept_ = 0;
   // Objects may be ahead of the log by more than the log has room for. They are committed, so the
   // checkpoints that make room need not wait until the log has reached them.
