@@ -93,6 +93,7 @@ void SimReplica::crash() {
   }
   writes_.clear();
   log_free_at_ = hard_free_at_ = {};
+  if (alive()) committed_ = core_->committed();
   core_.reset();
   inbox_.clear();
   elected_ = nullptr;
@@ -102,6 +103,7 @@ void SimReplica::crash() {
 void SimReplica::damage_tail(Seq entries) {
   durable_.truncate(durable_.last().seq - std::min<Seq>(entries, durable_.entries.size()));
   trusted_ = false;
+  owed_ = committed_;
   hard_.distrusted = true;
   acknowledged_ = 0;  // what is lost is not for the core to keep
 }
@@ -149,6 +151,10 @@ void SimReplica::handle(const Event& event) {
     if (life != life_) return;
   }
   if (core_ == nullptr) return;
+  if (!trusted_ && core_->trusted() && !keeps(owed_)) {
+    world_.violation("I25: " + ProtocolWorld::name(self_) + " trusts its log without entry " +
+                     std::to_string(owed_.seq));
+  }
   if (core_->trusted() && !hard_.distrusted) trusted_ = true;
   if (std::holds_alternative<Received>(event) && core_->leader() == self_) {
     world_.heard_copies(*this);

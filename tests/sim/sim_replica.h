@@ -107,6 +107,8 @@ class SimReplica final : public LogSource {
   SimLog durable_;
   SimLog seen_;
   bool trusted_ = true;
+  LogPosition committed_;  // what it knew to be committed when it last crashed
+  LogPosition owed_;       // the same when its log was damaged; every later leader has it
   std::map<uint64_t, Write> writes_;  // by number: not durable yet
   BootTime log_free_at_ = {}, hard_free_at_ = {};
   Seq applied_ = 0;
