@@ -79,11 +79,13 @@ std::string SharedKeeper::new_key() const {
   return to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
 }
 
-// Keys begin with their time, so a process that restarts takes that of the others.
+// Keys begin with their time, so a process that restarts takes that of the others. A lone gateway
+// always takes theirs, because nodes ignore its key if it has connected without their identity.
 void SharedKeeper::draw_key(const Options& options) {
   HF_ASSERT(drawn_keys_.empty() && revisions_.empty());
   if (!options.cluster_secret.empty() && options.cluster_require_secret) return;
-  drawn_keys_ = {fmt::format("{:016x}{}", reactor_.clock().wall_ms(), new_key())};
+  const int64_t drawn_ms = options.mode == Mode::kGateway ? INT64_MAX : reactor_.clock().wall_ms();
+  drawn_keys_ = {fmt::format("{:016x}{}", drawn_ms, new_key())};
   hooks_.keys_changed();
 }
 
