@@ -161,7 +161,9 @@ void ClusterWorld::clock_step(ClusterNode& node) {
   mark("wall clock steps");
   if (searcher_ != nullptr) searcher_->note_clock_step();
   const int64_t hour_us = 3'600'000'000;
-  node.step_wall(up_to(2 * hour_us) - hour_us);
+  const int64_t step_us = up_to(2 * hour_us) - hour_us;
+  note("the clock of " + node.host() + " jumps by " + std::to_string(step_us / 1'000'000) + " s");
+  node.step_wall(step_us);
 }
 
 void ClusterWorld::network_fault(int kind) {

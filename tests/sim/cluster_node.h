@@ -95,6 +95,7 @@ class ClusterNode {
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
   void step_wall(int64_t us);
+  bool is_clock_ahead() const { return wall_step_us_ > 0; }
   // Its memory is just below memory.limit, or just above it, whatever it frees.
   void exceed_memory(bool exceeds) { exceeds_memory_ = exceeds; }
   // As if the step had come over a link. It is lost if the node has no server for it.

@@ -123,6 +123,7 @@ void ClusterWorld::start(ClusterNode& node) {
     for (const Shard* shard : other->shards()) node.may_show(shard->id(), shard->commit_seq());
   }
   node.disk().on_waited_read([this, &node](size_t) { charge_read(node); });
+  if (searcher_ != nullptr && node.is_clock_ahead()) searcher_->note_start_ahead();
   const auto started = node.start();
   note(node.host() + " starts");
   if (started == ClusterNode::Start::kOk) {

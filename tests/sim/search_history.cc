@@ -120,7 +120,8 @@ std::optional<SearchHistory::Fit> SearchHistory::fit(const Search& search, const
       const bool early =
           search.answered_at - set.sent_at < from_ms(expiry->after_ms - kExpirySlackMs);
       const bool late = search.asked_at - from_ms(expiry->after_ms + kExpirySlackMs) > set.known_at;
-      may_be_there = expiry->shown_at >= search.asked_at && !(search.clocks_agree && late);
+      const bool was_gone = search.expiry_is_final && expiry->shown_at < search.asked_at;
+      may_be_there = !was_gone && !(search.clocks_agree && late);
       may_be_gone = !(search.clocks_agree && early);
     }
     const Place place = search.query.place(key, value->document);
@@ -223,6 +224,9 @@ void SearchHistory::refute(const Search& search, const Reply& reply, const std::
       for (const auto& [key, value] : slots_[slot][i].values) {
         if (!search.query.matches(value->document)) continue;
         text += "\n    " + key + " " + value->content + (value->expiry ? " (expires)" : "");
+        if (value->expiry && value->expiry->shown_at != kNever) {
+          text += fmt::format(" (gone at {} ns)", value->expiry->shown_at.time_since_epoch() / 1ns);
+        }
       }
     }
   }

@@ -49,7 +49,7 @@ class SearchHistory {
   struct Search {
     SimQuery query;
     MonoTime asked_at = {}, answered_at = {};
-    bool clocks_agree = true;
+    bool clocks_agree = true, expiry_is_final = true;
     // For each slot. Those with the same number must have been searched at the same moment.
     std::vector<uint32_t> shards;
   };

@@ -297,6 +297,7 @@ bool Searcher::judge(Line& line, SearchHistory::Search search, const Reply& repl
   if (failed(line, reply)) return false;
   search.answered_at = now();
   search.clocks_agree = clocks_agree_;
+  search.expiry_is_final = expiry_is_final_;
   for (const SlotId slot : slots()) search.shards.push_back(surroundings_.shard_of(slot));
   history_.judge(search, search.query.as_search_reply(reply));
   if (search.query.aggregates) ++marks_["aggregations"];

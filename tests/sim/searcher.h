@@ -40,6 +40,8 @@ class Searcher {
 
   void start();
   void note_clock_step() { clocks_agree_ = false; }
+  // A node that starts with its clock ahead only hides due keys, and shows them again if it errs.
+  void note_start_ahead() { expiry_is_final_ = false; }
   // Writes nothing new. It has finished when all writes, and then some searches, have succeeded.
   void finish() { finishing_ = true; }
   bool finished() const;
@@ -97,7 +99,7 @@ class Searcher {
   std::deque<Line> lines_;
   uint64_t names_ = 0;
   uint64_t last_searches_ = 0;  // that have succeeded, after the last write
-  bool has_index_ = false, finishing_ = false, clocks_agree_ = true;
+  bool has_index_ = false, finishing_ = false, clocks_agree_ = true, expiry_is_final_ = true;
   std::string last_error_;
 };
 
