@@ -172,18 +172,28 @@ TEST_CASE("renames: nor does a crash with records by key" * doctest::test_suite(
   }
 }
 
-TEST_CASE("renames: a replay that empties the new key's slot keeps the value") {
+TEST_CASE("renames: a replay leaves alone the records that are newer than all its entries") {
   Keyspace keyspace(7);
   const KeyRef from = keyspace.key("from"), to = keyspace.key("to");
   const std::string slots = slots_image({to.slot, to.slot});
-  const std::vector<std::vector<Effect>> entries = {
-      {Effect::empty(slots)},
-      {Effect::put_string(0, from, "first", 0)},
-      {Effect::rename(0, "from", to, ObjectType::kString), Effect::erase(0, from)},
-      {Effect::put_string(0, from, "second", 0)}};
-  // The records are newer than all of them.
+  const std::vector<Effect> rename = {Effect::rename(0, "from", to, ObjectType::kString),
+                                      Effect::erase(0, from)};
+  std::vector<std::vector<Effect>> entries;
+  SUBCASE("the new key's slot is emptied") {
+    entries = {{Effect::empty(slots)},
+               {Effect::put_string(0, from, "first", 0)},
+               rename,
+               {Effect::put_string(0, from, "second", 0)}};
+    keyspace.put_string(0, to, "first", 0, 3);
+  }
+  SUBCASE("the old key gets a value that the log does not have") {
+    entries = {{Effect::put_string(0, from, "first", 0)},
+               rename,
+               {Effect::erase(0, to)},
+               {Effect::rename(0, "other", from, ObjectType::kString),
+                Effect::erase(0, keyspace.key("other"))}};
+  }
   keyspace.put_string(0, from, "second", 0, 4);
-  keyspace.put_string(0, to, "first", 0, 3);
   const Model expected = contents(keyspace);
   EntryReplay replay(keyspace, {});
   for (const std::vector<Effect>& effects : entries) {
@@ -237,9 +247,9 @@ TEST_CASE("renames: a root names nothing of their slice while that waits for spa
 }
 
 TEST_CASE("renames: a damaged old key is not repaired by itself while its rename is to come") {
-  DiskGroup group(1);
+  DiskGroup group(1, false);
   DiskGroup::Node& node = group.backup();
-  group.put("old", std::string(1000, 'v'));
+  push(*group.primary().replica, "old", 5);
   group.check_same();
   group.checkpoint_all();
   group.stop(node);
