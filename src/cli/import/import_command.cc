@@ -618,15 +618,18 @@ Status Import::put_piece(bool last) {
             ? RdbPiece::Command{"PEXPIREAT", staged_, std::to_string(kIncompleteKeyMs)}
             : RdbPiece::Command{"PEXPIRE", staged_, kDayMs});
   }
-  // The question follows by itself, because only a lone command can read its pages in turns.
-  Result<RespValue> answer = commands.empty() ? RespValue() : run_on_key(commands);
-  if (answer.ok() && !answer.value().error()) answer = run_on_key({{"PEXPIRETIME", staged_}});
+  // A lone command stays out of a transaction, so that it can read its pages in turns.
+  const bool is_lone = commands.size() == 1;
+  const RdbPiece::Command question = {"PEXPIRETIME", staged_};
+  if (!is_lone) commands.push_back(question);
+  Result<RespValue> answer = run_on_key(commands);
+  if (is_lone && answer.ok() && !answer.value().error()) answer = run_on_key({question});
   if (!answer.ok()) return answer.status();
   if (answer.value().error()) return give_up_large_key("refused with " + answer.value().text);
   const int64_t until_ms = answer.value().number;
   const int64_t before_ms = std::exchange(staged_until_ms_, until_ms);
   if (before_ms != kAbsentKeyMs && until_ms != before_ms &&
-      (until_ms != kAbsentKeyMs || !has_elements)) {
+      (until_ms != kAbsentKeyMs || !has_elements || is_lone)) {
     return give_up_large_key("evicted or deleted while it was being sent");
   }
   tell_progress();
