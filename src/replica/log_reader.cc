@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/held_memory.h"
 #include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
 
@@ -97,7 +98,13 @@ void LogReader::take_fetched() {
       lost_ = fetch->entries->status();
       return fetches_.clear();
     }
-    fetched_.emplace_back(std::make_shared<const std::string>(std::move(fetch->entries->value())));
+    // What is read ahead is no data, so it must neither evict keys nor get writes refused.
+    struct Counted {
+      const std::string entries;
+      const HeldMemory held{entries.capacity()};
+    };
+    const auto counted = std::make_shared<Counted>(std::move(fetch->entries->value()));
+    fetched_.emplace_back(counted, counted->entries);
     visit_headers(fetched_.back(), [this](const EntryHeader& header) {
       fetched_to_ = header.seq;
       return true;

@@ -1,6 +1,7 @@
 // See fetcher.h.
 #include "engine/disk/log/fetcher.h"
 
+#include "base/held_memory.h"
 #include "engine/log_group.h"
 
 namespace holdfast::disk {
@@ -169,7 +170,10 @@ void LogFetcher::fetch_again(const LogFetch& fetch) {
 }
 
 void LogFetcher::fetch_moved(const MovedGroup& group, const LogFetch& fetch) {
-  const auto was_read = [this, fetch, extent = group.place.extent](const Result<std::string>& all) {
+  // The group has megabytes, which are no data while they are on their way.
+  const auto held = std::make_shared<HeldMemory>(group.place.extent.bytes());
+  const auto was_read = [this, fetch, held,
+                         extent = group.place.extent](const Result<std::string>& all) {
     const MovedGroup* same = logs_.moved_with(fetch.shard, fetch.from);
     if (same == nullptr || same->place.extent != extent) return fetch.done(not_kept());
     fetch.done(entries_of(same->entries, all, fetch));
@@ -181,6 +185,7 @@ Result<std::string> LogFetcher::entries_of(const LoggedGroup& group,
                                            const Result<std::string>& bytes,
                                            const LogFetch& fetch) const {
   std::string entries;
+  if (bytes.ok() && fetch.to >= group.last) entries.reserve(bytes.value().size());
   const Status status = bytes.ok()
                             ? append_entries(group, bytes.value(), fetch.from, fetch.to, &entries)
                             : bytes.status();

@@ -81,7 +81,14 @@ bool LogRetention::move_retired_log(ShardId shard) {
     return false;
   }
   if (log.moving != nullptr || log.in_ring.groups().empty()) return true;
-  log.moving = std::make_shared<std::string>();
+  // Up to two reads are gathered, and then copied for the device. None of that is data.
+  struct Counted {
+    std::string entries;
+    const HeldMemory held{4 * kMovedBytes};
+  };
+  const auto counted = std::make_shared<Counted>();
+  counted->entries.reserve(2 * kMovedBytes);
+  log.moving = std::shared_ptr<std::string>(counted, &counted->entries);
   move_some(shard, log.in_ring.first());
   return true;
 }
