@@ -11,14 +11,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/clock.h"
-#include "script/declared_keys.h"
 
 namespace holdfast {
 
@@ -26,7 +24,6 @@ struct KnownScript {
   uint64_t serial = 0;  // no other script has it, not even the same text after SCRIPT FLUSH
   std::string text;
   bool named = false;                  // loaded, or called by its hash
-  std::optional<KeyReach> reach = {};  // It is found out when the script is first run.
 };
 
 class KnownScripts {

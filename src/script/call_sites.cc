@@ -17,17 +17,15 @@ constexpr int kAnyArguments = -1;  // The last one is a call or "...".
 
 // The operands B and C of a call are its numbers of arguments and of results, each plus one.
 CallSites::CallSites(lua_State* lua) {
-  const std::vector<LuaFunction> functions = read_compiled(lua);
-  if (functions.empty()) return;
+  const std::vector<LuaInstruction> code = read_compiled(lua);
+  if (code.empty()) return;
   auto& keeping = keeping_.emplace();
-  for (const LuaFunction& function : functions) {
-    for (const LuaInstruction& instruction : function.code) {
-      const LuaOperation operation = instruction.operation();
-      if (operation == LuaOperation::kTForLoop) keeping.emplace(instruction.line, 2);
-      if (operation == LuaOperation::kTailCall ||
-          (operation == LuaOperation::kCall && instruction.c() != 1)) {
-        keeping.emplace(instruction.line, static_cast<int>(instruction.b()) - 1);
-      }
+  for (const LuaInstruction& instruction : code) {
+    const LuaOperation operation = instruction.operation();
+    if (operation == LuaOperation::kTForLoop) keeping.emplace(instruction.line, 2);
+    if (operation == LuaOperation::kTailCall ||
+        (operation == LuaOperation::kCall && instruction.c() != 1)) {
+      keeping.emplace(instruction.line, static_cast<int>(instruction.b()) - 1);
     }
   }
 }

@@ -4,6 +4,8 @@
 
 #include <cstring>
 #include <lua.hpp>
+#include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -18,12 +20,12 @@ class LuaDump {
  public:
   explicit LuaDump(std::string_view bytes) : rest_(bytes) {}
 
-  std::vector<LuaFunction> read_all() {
+  std::vector<LuaInstruction> read_all() {
     constexpr size_t kHeaderBytes = 12;
     take(kHeaderBytes);
     read_function();
     HF_ASSERT(rest_.empty());
-    return std::move(functions_);
+    return std::move(code_);
   }
 
  private:
@@ -37,58 +39,41 @@ class LuaDump {
     std::memcpy(&number, take(sizeof number).begin(), sizeof number);
     return number;
   }
-  std::string_view read_string() {
-    const std::string_view with_zero = take(read<size_t>());
-    return with_zero.substr(0, with_zero.size() - 1);
-  }
+  void skip_string() { take(read<size_t>()); }
 
-  std::optional<std::string> read_constant() {
+  void skip_constant() {
     const char type = read<char>();
-    if (type == LUA_TSTRING) return std::string(read_string());
+    if (type == LUA_TSTRING) skip_string();
     if (type == LUA_TBOOLEAN) take(1);
     if (type == LUA_TNUMBER) take(sizeof(lua_Number));
-    return std::nullopt;
   }
 
-  // Returns the function's place. Lua's compiler bounds how deep functions nest.
-  size_t read_function() {
-    constexpr uint8_t kNeedsArg = 4;
-    const size_t place = functions_.size();
-    functions_.emplace_back();
-    LuaFunction function;
-    read_string();  // its source
-    function.first_line = read<int>();
-    read<int>();  // its last line
-    function.upvalues = read<uint8_t>();
-    function.parameters = read<uint8_t>();
-    function.has_arg_table = (read<uint8_t>() & kNeedsArg) != 0;
-    function.registers = read<uint8_t>();
-    function.code.resize(read<uint32_t>());
-    for (LuaInstruction& instruction : function.code) instruction.bits = read<uint32_t>();
-    function.constants.resize(read<uint32_t>());
-    for (std::optional<std::string>& constant : function.constants) constant = read_constant();
-    function.inner.resize(read<uint32_t>());
-    for (size_t& inner : function.inner) inner = read_function();
-    HF_ASSERT(read<uint32_t>() == function.code.size());
-    for (LuaInstruction& instruction : function.code) instruction.line = read<int>();
+  // Lua's compiler bounds how deep functions nest.
+  void read_function() {
+    skip_string();              // its source
+    take(2 * sizeof(int) + 4);  // its first and last line, and the shape of its frame
+    const size_t first = code_.size(), count = read<uint32_t>();
+    for (size_t i = 0; i < count; ++i) code_.push_back({read<uint32_t>(), 0});
+    for (int left = read<int>(); left > 0; --left) skip_constant();
+    for (int left = read<int>(); left > 0; --left) read_function();
+    HF_ASSERT(read<uint32_t>() == count);
+    for (LuaInstruction& each : std::span(code_).subspan(first, count)) each.line = read<int>();
     for (int left = read<int>(); left > 0; --left) {  // its locals
-      read_string();
+      skip_string();
       take(2 * sizeof(int));
     }
-    for (int left = read<int>(); left > 0; --left) read_string();  // the names of its upvalues
-    functions_[place] = std::move(function);
-    return place;
+    for (int left = read<int>(); left > 0; --left) skip_string();  // the names of its upvalues
   }
 
   std::string_view rest_;
-  std::vector<LuaFunction> functions_;
+  std::vector<LuaInstruction> code_;
 };
 
 }  // namespace
 
 // A dump repeats a variable's name for each function around its use, so it can be a hundred times
 // as long as the script.
-std::vector<LuaFunction> read_compiled(lua_State* lua) {
+std::vector<LuaInstruction> read_compiled(lua_State* lua) {
   constexpr size_t kMaxDumpBytes = 4 << 20;
   const auto append = [](lua_State*, const void* piece, size_t size, void* to) {
     std::string& bytes = *static_cast<std::string*>(to);

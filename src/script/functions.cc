@@ -142,10 +142,6 @@ int register_function(lua_State* lua) {
   }
   std::string error;
   const int reference = made.function;
-  lua_Debug callback;
-  lua_rawgeti(lua, LUA_REGISTRYINDEX, reference);
-  lua_getinfo(lua, ">S", &callback);
-  made.first_line = callback.linedefined;
   if (functions->add(std::move(made), &error)) return 0;
   luaL_unref(lua, LUA_REGISTRYINDEX, reference);
   return raise_error(lua, error);
@@ -221,16 +217,6 @@ size_t Functions::code_bytes() const {
 const Function* Functions::find(std::string_view name) const {
   const auto found = by_name_.find(lower_case(name));
   return found == by_name_.end() ? nullptr : found->second.function;
-}
-
-KeyReach Functions::reach_of(std::string_view name, const CommandTable& commands) const {
-  const auto found = by_name_.find(lower_case(name));
-  if (found == by_name_.end()) return KeyReach::kAny;
-  const auto [library, function] = found->second;
-  // With this flag, a function runs over shards whatever it does.
-  if ((function->flags & kScriptAllowCrossShardKeys) != 0) return KeyReach::kAny;
-  if (!library->reach) library->reach = reach_of_library(library->code, commands);
-  return library->reach->of_function(function->first_line);
 }
 
 bool Functions::add(Function function, std::string* error) {

@@ -16,7 +16,6 @@
 #include <string_view>
 #include <vector>
 
-#include "script/declared_keys.h"
 #include "script/lua_machine.h"
 #include "script/spares.h"
 #include "store/keyspace.h"
@@ -27,7 +26,6 @@ struct Function {
   std::string name;
   int function = 0;  // a reference in the machine's registry
   uint32_t flags = 0;
-  int first_line = 0;  // of its callback
   std::optional<std::string> description;
 };
 
@@ -35,7 +33,6 @@ struct Library {
   std::string name;
   std::string code;
   std::map<std::string, Function> functions;       // by name
-  mutable std::optional<LibraryReach> reach = {};  // It is found out when it is first needed.
 };
 
 class Functions {
@@ -53,8 +50,6 @@ class Functions {
   const Function* find(std::string_view name) const;
   // As find(), after compile_missing() if need be. Null: the reason was replied.
   const Function* find_to_call(std::string_view name, ReplyWriter& reply);
-  // Returns which keys the function of that name may use, or kAny if there is no such function.
-  KeyReach reach_of(std::string_view name, const CommandTable& commands) const;
   size_t count() const { return by_name_.size(); }
   size_t lua_bytes() const { return machine_->memory() + spares_.lua_bytes(); }
   size_t code_bytes() const;

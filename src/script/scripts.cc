@@ -86,24 +86,8 @@ const Script* Scripts::find(std::string_view sha) const {
   return found == scripts_.end() ? nullptr : &found->second;
 }
 
-const Script* Scripts::find_text(std::string_view text) const {
-  const auto found = by_text_.find(text);
-  return found == by_text_.end() ? nullptr : found->second;
-}
-
-bool Scripts::may_use_undeclared_keys(const Command& command,
-                                      std::span<const std::string_view> args,
-                                      const CommandTable& commands) const {
-  const Script* script = command.spec.name.starts_with("evalsha") ? find(args[1])
-                         : command.spec.name.starts_with("eval")  ? find_text(args[1])
-                                                                  : nullptr;
-  if (script == nullptr) return true;
-  if (!script->reach) script->reach = reach_of_script(script->text, commands);
-  return !stays_in_declared_slots(*script->reach, args);
-}
-
 const Script* Scripts::load(std::string_view text, std::string* error) {
-  if (const Script* known = find_text(text)) return known;
+  if (const auto known = by_text_.find(text); known != by_text_.end()) return known->second;
   const Sha1 sha = sha1(text);
   const auto found = scripts_.find(sha);
   if (found != scripts_.end()) return &found->second;

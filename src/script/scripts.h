@@ -18,9 +18,7 @@
 #include <unordered_map>
 
 #include "base/sha.h"
-#include "resp/command_table.h"
 #include "script/call_sites.h"
-#include "script/declared_keys.h"
 #include "script/lua_machine.h"
 #include "script/spares.h"
 
@@ -31,9 +29,7 @@ struct Script {
   uint32_t flags = 0;
   std::string sha;  // 40 digits
   std::string text;
-  // What the text shows about the script is worked out when it is first needed.
-  mutable std::optional<KeyReach> reach = {};
-  mutable std::optional<CallSites> sites = {};
+  mutable std::optional<CallSites> sites = {};  // They are found when they are first needed.
   // The script's place among those that may be evicted; nothing if it is pinned.
   mutable std::optional<std::list<Sha1>::iterator> place = {};
 };
@@ -57,11 +53,6 @@ class Scripts {
 
   // By its 40 digits, in any case; null when it is not known.
   const Script* find(std::string_view sha) const;
-  const Script* find_text(std::string_view text) const;
-  // Whether EVAL, FCALL or their like may use a slot in which they declare no key. That is also
-  // true if nothing is known about their script.
-  bool may_use_undeclared_keys(const Command& command, std::span<const std::string_view> args,
-                               const CommandTable& commands) const;
   // Compiles the script if it is not known, which may evict others. Null with the reason, an error
   // line.
   const Script* load(std::string_view text, std::string* error);

@@ -30,8 +30,7 @@ Obstacle obstacle_to_script(const Session& session, Server& server, const Route&
   if (!keyless && route.shard != nullptr) {
     const auto slot = static_cast<SlotId>(route.slot);
     found = find_obstacle(*route.shard, any_slot ? kAllSlots : SlotRange{slot, slot});
-    if (!found && may_use_other_slots(session, flags) &&
-        server.scripting().scripts().may_use_undeclared_keys(command, args, server.commands())) {
+    if (!found && may_use_other_slots(session, flags)) {
       found = unless_stalled(find_obstacle(*route.shard, kAllSlots));
     }
     if (found) return found;

@@ -79,11 +79,9 @@ Async<> send_gathered(GatewaySession& session, ClientRequest& request);
 bool may_read_jointly(GatewaySession& session, const ClientRequest& request);
 Async<> read_jointly(GatewaySession& session, ClientRequest& request);
 
-// Notes the script that the request names, so that its node gets it, and which keys it may use.
-// False: too little is known here, and one of the next two functions has to ask.
+// Notes the script that the request names, so that its node gets it. False: its text is not known
+// here, and find_script() has to ask.
 bool note_script(GatewaySession& session, ClientRequest& request);
-// Asks the node of an FCALL which keys its function may use, and notes that.
-Async<> ask_about_function(GatewaySession& session, ClientRequest& request);
 // Asks the nodes and the other gateways for a script that is not known here, and notes it.
 Async<> find_script(GatewaySession& session, ClientRequest& request, std::string_view sha);
 

@@ -1,9 +1,7 @@
-// Scripts through a gateway: which texts it remembers (known_scripts.h), which it sends along, and
-// which scripts and functions have to wait for commands of other slots.
+// Scripts through a gateway: which texts it remembers (known_scripts.h), and which it sends along.
 #include "base/mutant.h"
 #include "gateway/commands/families.h"
 #include "gateway/gateway.h"
-#include "script/declared_keys.h"
 
 namespace holdfast {
 namespace {
@@ -91,38 +89,6 @@ constexpr PlanRow kScriptPlans[] = {
     {"function|stats", urgent(Merge::kLongest)},
 };
 
-// Returns the one slot of a function's keys, or -1 if no node can be told to keep it there.
-int slot_to_stay_in(GatewaySession& session, const ClientRequest& request) {
-  if (request.queued || request.traced || request.args[1].size() > FunctionReaches::kMaxNameBytes ||
-      session.nodes.options().gateway_ordered) {
-    return -1;
-  }
-  const auto [slot, several] =
-      session.forwarder.slots_of(session.settings.db, *request.command, request.args);
-  return several ? -1 : slot;
-}
-
-void take_reach(KeyReach reach, ClientRequest& request) {
-  request.is_confined = stays_in_declared_slots(reach, request.args);
-  request.roams = !request.is_confined;
-}
-
-// False: its node is to be asked first. A question waits for the client's earlier commands, so it
-// is put only if the function has to wait anyway, or if it has paid off before and begins a
-// pipeline.
-bool note_function(GatewaySession& session, ClientRequest& request) {
-  request.roams = true;
-  const int slot = slot_to_stay_in(session, request);
-  if (slot < 0) return true;
-  const std::string_view name = request.args[1];
-  if (const auto reach = session.functions.find(name, session.delivery.input_time())) {
-    take_reach(*reach, request);
-    return true;
-  }
-  return !session.delivery.has_other_slots(slot) &&
-         (request.last || !session.delivery.idle() || !session.functions.was_narrow(name));
-}
-
 }  // namespace
 
 std::span<const PlanRow> script_plans() { return kScriptPlans; }
@@ -140,31 +106,9 @@ bool note_script(GatewaySession& session, ClientRequest& request) {
   if (use == ScriptUse::kBySha && script != nullptr && request.scripts.empty()) {
     use_script(session, request, script);
   }
-  if (session.nodes.topology.spans_shards && !session.nodes.options().gateway_declared_keys &&
-      !mutant(Mutant::kOvertakeScript)) {
-    if (use == ScriptUse::kFunction) return note_function(session, request);
-    if (script != nullptr && !script->reach) {
-      script->reach = reach_of_script(script->text, session.gateway.commands());
-    }
-    request.roams = script == nullptr || !stays_in_declared_slots(*script->reach, request.args);
-  }
+  request.roams = session.nodes.topology.spans_shards &&
+                  !session.nodes.options().gateway_declared_keys && !mutant(Mutant::kOvertakeScript);
   return script != nullptr || use != ScriptUse::kBySha;
-}
-
-Async<> ask_about_function(GatewaySession& session, ClientRequest& request) {
-  const int slot = slot_to_stay_in(session, request);
-  if (slot < 0) co_return;
-  const std::string_view name = request.args[1];
-  const std::string question = encode_command({"GATEWAY", "REACH", std::to_string(slot), name});
-  const Question how{.slot = static_cast<SlotId>(slot), .fails_fast = true};
-  const std::string told = co_await session.ask(question, how);
-  const KeyReach reach = told == ":0\r\n"   ? KeyReach::kDeclared
-                         : told == ":1\r\n" ? KeyReach::kSuffixed
-                                            : KeyReach::kAny;
-  session.functions.note(name, reach, session.delivery.input_time());
-  take_reach(reach, request);
-  // All is answered now, so what was in flight must hold up no later request.
-  session.delivery.takes_more(request.last);
 }
 
 // A client may have loaded the script through another gateway, or before this one started.

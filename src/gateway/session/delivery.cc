@@ -10,7 +10,6 @@
 #include "gateway/session/overtaking.h"
 #include "gateway/session/waits.h"
 #include "resp/protocol/errors.h"
-#include "server/commands/within.h"
 
 namespace holdfast {
 namespace {
@@ -270,7 +269,6 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
       return close_unknown("its node does not remember the answer");
     }
     if (call.pace == Pace::kCalledOff && error == kWithdrawn) return client_.close_after_reply();
-    if (error == kFunctionReplaced) owner_.on_function_replaced();
     // A user that only the nodes know has been deleted or changed, and a server would close.
     if (error.starts_with("WRONGPASS") && links_.has_nodes_user() && call.use != LinkUse::kLogin &&
         !call.runs_scripts()) {

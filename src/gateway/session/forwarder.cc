@@ -116,12 +116,7 @@ bool Forwarder::to_slot(SlotId slot, bool keyed, const ClientRequest& request) {
     call.scripts = request.scripts;
     call.runs = nodes_.are_holdfast() ? CallScripts::kMarked : CallScripts::kUnmarked;
   }
-  if (request.is_confined) {
-    std::string bytes = encode_command({"WITHIN", std::to_string(slot)});
-    send(call, slot, bytes.append(request.raw), plan.writes);
-  } else {
-    send(call, slot, request.raw, plan.writes);
-  }
+  send(call, slot, request.raw, plan.writes);
   if (waits) delivery_.run_alone();
   return true;
 }

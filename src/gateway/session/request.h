@@ -20,7 +20,6 @@ struct ClientRequest {
   bool last = false;          // No input follows it yet.
   bool blocks = false;        // It may wait for other clients.
   bool roams = false;         // It is a script that may use keys which it has not declared.
-  bool is_confined = false;   // It is a function whose node has to keep it in its slot.
   bool permitted = false;     // A node has said that the client may run it.
   std::vector<std::shared_ptr<KnownScript>> scripts = {};  // that its node must have
 };

@@ -270,9 +270,6 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
       delivery.choose_lane(Lane::kMixed);  // A replica may still have a script that was flushed.
     }
   }
-  if (request.plan->script == ScriptUse::kFunction && !note_script(*this, request)) {
-    co_await ask_about_function(*this, request);
-  }
   if (has_handler(request)) {
     co_await request.plan->here(*this, request);
   } else {
@@ -301,7 +298,6 @@ Async<> GatewaySession::forward(ClientRequest& request) {
 // False: it cannot go yet.
 bool GatewaySession::hand_on(ClientRequest& request) {
   const CommandRoute route = request.plan->route;
-  if (route == CommandRoute::kAll) functions.outdate();  // It may be FUNCTION LOAD.
   if (route == CommandRoute::kRefused || route == CommandRoute::kContainer) {
     refuse(request.command, "ERR '" + request.command->full_name +
                                 "' is not possible through a gateway: ask a node");

@@ -66,9 +66,7 @@ bool GatewaySession::is_idle() const {
 }
 
 size_t GatewaySession::process(std::string_view input) {
-  if (!has_backlog_ && delivery.idle()) functions.outdate();
   const size_t used = run_requests(input);
-  has_backlog_ = used < input.size();
   replies.pay_queued();
   return used;
 }

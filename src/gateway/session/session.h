@@ -27,7 +27,6 @@
 #include "base/budget.h"
 #include "base/clock.h"
 #include "gateway/other_gateways.h"
-#include "gateway/session/function_reaches.h"
 #include "gateway/session/queued_transaction.h"
 #include "gateway/session/subscriber.h"
 #include "gateway/steps.h"
@@ -120,7 +119,6 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool hears_other_gateways = false;  // It may be sent invalidations from there.
   StackExchangeSigns stackexchange;
   std::set<uint64_t> named_scripts;  // the serials of all that it has named
-  FunctionReaches functions;
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
 
   // --- for the gateway ---
@@ -166,7 +164,6 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void on_all_parts(Fanout& fanout) override { fanouts.on_all_parts(fanout); }
   void on_landed() override;
   void on_login_refused() override { ends_ = true; }
-  void on_function_replaced() override { functions.outdate(); }
   void on_push(std::string_view frame, uint64_t behind) override;
   void on_link_settled() override;
   size_t run_requests(std::string_view input);
@@ -197,7 +194,6 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool held_ = false;           // It waits for release().
   bool blocks_ = false;         // The last request may wait for others.
   bool adds_to_flood_ = false;  // The request at hand publishes to a flooded subscriber.
-  bool has_backlog_ = false;    // Some input was left when requests last ran.
   bool ends_ = false;           // see close_when_answered()
 };
 

@@ -52,22 +52,6 @@ void gateway_reads(CommandContext& c) {
   c.reply.ok();
 }
 
-// The answer need not be up to date, because the gateway sends WITHIN in front of the function.
-// Libraries cannot be compiled while a script runs.
-void gateway_reach(CommandContext& c) {
-  int64_t slot;
-  if (lacks_login(c) || !c.integer_between(2, 0, kSlotCount - 1, &slot)) return;
-  Shard* shard = c.server.shards().of_slot(static_cast<SlotId>(slot));
-  KeyReach reach = KeyReach::kAny;
-  if (shard != nullptr && c.server.scripting().running == nullptr &&
-      c.server.loading() == nullptr) {
-    Functions& functions = c.server.scripting().functions(shard->keyspace());
-    functions.sync();
-    reach = functions.reach_of(c.args[3], c.server.commands());
-  }
-  c.reply.integer(static_cast<int64_t>(reach));
-}
-
 // It needs no login, because some of a gateway's connections log in only later.
 void gateway_meet(CommandContext& c) {
   const Belonging own = c.server.hooks().belonging();
@@ -173,10 +157,6 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      "Says that the node knows the subcommands for a gateway's connections."),
     kClusterRows.row("reads", 2, kOfLink, {}, gateway_reads, "0.3.0", "O(1)",
                      "Lets replicas answer this connection's reads, once they are up to date."),
-    kClusterRows.row("reach", 4, kOfLink, {}, gateway_reach, "0.3.0",
-                     "O(N) where N is the size of the function's library",
-                     "Says whether a function stays in the slot of the keys that it declares.",
-                     "slot function"),
     kClusterRows.row("meet", 5, kOfLink, {}, gateway_meet, "0.3.0", "O(1)",
                      "Tells a gateway whose data this node has, and proves cluster.secret to it.",
                      "nonce proof previous-proof"),

@@ -41,9 +41,7 @@ void fcall(CommandContext& c) {
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
   const bool read_only = c.command.has(kReadonly);
   if (!ScriptRun::admit(c, function->flags, read_only)) return;
-  // Behind WITHIN, a function may not even use the other slots of this shard.
-  const uint32_t withheld = c.within != nullptr ? kScriptAllowCrossSlotKeys : 0U;
-  ScriptRun run(c, function->flags & ~withheld, read_only, false, function->name);
+  ScriptRun run(c, function->flags, read_only, false, function->name);
   functions.run(*function, {run, keys, args, c.reply});
 }
 

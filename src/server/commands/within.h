@@ -3,9 +3,6 @@
 // a failover or a move in the middle of such a command leaves nothing out.
 //
 // For a read of all keys, a ReadCheck may follow the slots (server/cross_shard/checked_read.h).
-//
-// In front of an FCALL, WITHIN says that the function must not leave the slot of its keys, because
-// its client's later commands are on their way to other slots (gateway/session/function_reaches.h).
 #pragma once
 
 #include <optional>
@@ -21,11 +18,6 @@ struct Within {
   std::vector<Shard*> shards;  // that have those slots; without WITHIN, all that serve here
   HoldBack hold = nullptr;     // see CheckOutcome
 };
-
-// A function has tried to leave its slot behind WITHIN.
-inline constexpr std::string_view kFunctionReplaced =
-    "TRYAGAIN the function was replaced during this pipeline, and now uses another slot: it has "
-    "changed nothing";
 
 // Takes the argument of WITHIN, which holds for the session's next command.
 void take_slots(Session& session, std::string_view text);

@@ -72,15 +72,6 @@ bool can_run_over_shards(const Command& command) {
   return command.has(kReadonly);
 }
 
-bool may_reach_out(const Scripts& scripts, const CommandContext& c, const Transaction* queue) {
-  bool may = false;
-  visit_commands(queue, c.command, c.args, 0, [&](const Command& each, auto words, int) {
-    if (may || !each.has(kNoMandatoryKeys)) return;
-    may = scripts.may_use_undeclared_keys(each, words, c.client.clients().commands());
-  });
-  return may;
-}
-
 // WATCH and rollback often drop the effects, which would make a whole group start over.
 CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
                                      const Transaction* queue, bool rolls_back,

@@ -29,10 +29,6 @@ inline constexpr std::string_view kTooManyScripts =
 // Whether a transaction or script over several shards may have this command.
 bool can_run_over_shards(const Command& command);
 
-// Whether a script of the request may turn out to need another slot than that of its keys. `queue`:
-// of EXEC, else null.
-bool may_reach_out(const Scripts& scripts, const CommandContext& c, const Transaction* queue);
-
 class CrossShardRequest final : public RequestGroup::Request {
  public:
   // All outlive the request.

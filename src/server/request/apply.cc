@@ -7,7 +7,6 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "resp/protocol/refusals.h"
-#include "server/commands/within.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/gateways/gateway_link.h"
@@ -110,11 +109,8 @@ bool Session::goes_into_queue(const Command& command, const WriteTag& number) co
                             may_meet_cold_data(server_.shards(), flags, transaction_.get())};
   if (source == nullptr && has_script) nesting.ends_at = server_.executor().end_of_scripts(now);
   if (rolls_back(*this, command, server_.options())) return 0;
-  const auto may_reach = [&] {
-    return (may_span_shards() || may_span_node(*this, server_)) &&
-           may_reach_out(server_.scripting().scripts(), context, queue_of(command));
-  };
-  if (nesting.ends_at != MonoTime() || (has_script && may_reach())) return kCheapBytes;
+  const bool may_reach_out = has_script && (may_span_shards() || may_span_node(*this, server_));
+  if (nesting.ends_at != MonoTime() || may_reach_out) return kCheapBytes;
   if (nesting.may_prepare) return kCheaperThanReadsBytes;
   // A reply may outgrow the memory when only some of the writes have run.
   const Transaction* queue = queue_of(command);
@@ -242,9 +238,8 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     return finish_reply(&command, start, context.observed());
   }
   if (number.given() && !gateway->is_first_run(context, route, number)) return;
-  if (route.spans) request.nesting = {};
-  const bool is_confined = slots != nullptr && command.spec.name.starts_with("fcall");
-  if (route.spans && !is_confined) {
+  if (route.spans) {
+    request.nesting = {};
     run_over_shards(context, route, number, parsed.traced,
                     rolls_back(*this, command, server_.options()));
     *clock_now = server_.clock().mono();
@@ -255,12 +250,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
                               needs_data(effective_flags(command), command);
   CallTimes times{request.came_at, *clock_now};
   const ReplyWriter::Mark mark{start, reply.error_count()};
-  if (route.spans) [[unlikely]] {
-    executor.begin(context, route, 0);
-    reply.error(kFunctionReplaced);
-  } else {
-    run_here(context, route, parsed.traced || &command != parsed.command, clock_now);
-  }
+  run_here(context, route, parsed.traced || &command != parsed.command, clock_now);
   times.applied_at = *clock_now;
   if (context.waits() && (context.starts_over() || block_reason_ == BlockReason::kRepeat)) {
     executor.end(context, route, times);

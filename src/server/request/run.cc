@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "replica/replica.h"
-#include "server/commands/within.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/gateways/gateway_link.h"
 #include "server/request/preparation.h"
@@ -230,14 +229,6 @@ Preparation& Session::preparation() {
     *used = parsed.end;
     front.stats().calls.ran(*parsed.command, 0s);
     take_tag(args_of(parsed));
-    return true;
-  }
-  // WITHIN may stand between a TAG and its function, so it must leave the number alone.
-  if (parsed.argc == 2 && of_gateway() && !in_multi && !parsed.traced &&
-      args_of(parsed)[0] == "WITHIN") {
-    *used = parsed.end;
-    front.stats().calls.ran(*parsed.command, 0s);
-    take_slots(*this, args_of(parsed)[1]);
     return true;
   }
   // A connection that logs in late could not be named in its greeting.
