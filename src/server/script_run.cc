@@ -23,6 +23,9 @@ constexpr uint64_t kMaxSuspendedBytes = 256 << 20;
 // The node serves others only while a script waits. So after this time it waits for any reply.
 constexpr Duration kMostTurn = 100ms;
 
+constexpr std::string_view kWriteFlagAtReplica =
+    "READONLY Can not run script with write flag on readonly replica.";
+
 // What another server has carried out is applied whatever memory.limit is. If the device is full,
 // its script is refused as a whole (Session::lack_of_room), so that it can come again.
 bool allows_oom(const CommandContext& c, uint32_t flags) {
@@ -60,6 +63,7 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
     return refuse(c, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
   }
   if ((flags & kScriptNoWrites) != 0) return true;
+  if (c.origin.request.as_replica) return refuse(c, kWriteFlagAtReplica);
   const std::string_view no_room =
       c.server.admission().refusal(&c.shard(), allows_oom(c, flags) ? kWrite : kWrite | kDenyOom);
   if (no_room == errors::kOutOfMemory) {
@@ -69,7 +73,7 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
   }
   if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
     c.origin.request.nesting.turned_away = true;
-    return refuse(c, "READONLY Can not run script with write flag on readonly replica.");
+    return refuse(c, kWriteFlagAtReplica);
   }
   if (!no_room.empty()) return refuse(c, no_room);
   return !read_only_command ||
@@ -104,7 +108,7 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
       request_(c.origin.cross_shard),
       ends_at_(c.origin.request.nesting.ends_at),
       db_(c.client.settings.db),
-      read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
+      read_only_((read_only_command && !c.origin.request.as_replica) || (flags & kScriptNoWrites) != 0),
       allow_oom_(allows_oom(c, flags)),
       any_slot_(may_use_other_slots(session_of(c), flags)) {
   HF_ASSERT(server_.scripting().running == nullptr);
@@ -240,6 +244,9 @@ std::string ScriptRun::refusal(const Command& command,
   }
   if ((command.has(kWrite) || command.has(kMayReplicate)) && read_only_) {
     return "Write commands are not allowed from read-only scripts.";
+  }
+  if (command.has(kWrite) && context.origin.request.as_replica) {
+    return "-" + std::string(errors::kFollows);
   }
   const std::string_view no_room = server_.admission().refusal(&context.shard(), flags_of(command));
   return no_room.empty() ? std::string() : "-" + std::string(no_room);

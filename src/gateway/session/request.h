@@ -20,6 +20,7 @@ struct ClientRequest {
   bool last = false;          // No input follows it yet.
   bool blocks = false;        // It may wait for other clients.
   bool roams = false;         // It is a script that may use keys which it has not declared.
+  bool as_replica = false;    // It is a script at the read port, and has become its _RO form.
   bool permitted = false;     // A node has said that the client may run it.
   std::vector<std::shared_ptr<KnownScript>> scripts = {};  // that its node must have
 };

@@ -52,7 +52,7 @@ GatewaySession::Verdict GatewaySession::hold() {
 }
 
 // Returns what the command is at a port other than that for data. A Sentinel knows few commands. A
-// replica runs scripts until they write, which is what their _RO forms do.
+// replica runs scripts until they write, so they go the way of their _RO forms.
 const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* words,
                                            ClientRequest& request) {
   if (command == nullptr) return nullptr;
@@ -70,6 +70,7 @@ const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* 
   encoded_.clear();
   append_command(&encoded_, *words);
   request.raw = encoded_;
+  request.as_replica = true;
   return reading;
 }
 
@@ -297,6 +298,13 @@ Async<> GatewaySession::forward(ClientRequest& request) {
 
 // False: it cannot go yet.
 bool GatewaySession::hand_on(ClientRequest& request) {
+  if (request.as_replica && nodes.are_holdfast()) [[unlikely]] {
+    const std::string bytes = encode_command({"GATEWAY", "REPLICA"}).append(request.raw);
+    ClientRequest marked = request;
+    marked.raw = bytes;
+    marked.as_replica = false;
+    return hand_on(marked);
+  }
   const CommandRoute route = request.plan->route;
   if (route == CommandRoute::kRefused || route == CommandRoute::kContainer) {
     refuse(request.command, "ERR '" + request.command->full_name +

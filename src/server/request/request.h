@@ -81,6 +81,7 @@ struct NodeRequest {
 
   WriteTag number;      // TAG
   bool guards = false;  // The number came by BEFORE, and names a write that must not have run.
+  bool as_replica = false;  // GATEWAY REPLICA: its scripts come from a read port.
   std::unique_ptr<const std::vector<SlotRange>> slots;  // WITHIN; null: all that are served here
   std::shared_ptr<const ReadCheck> check;               // that came with those slots, if any
 

@@ -235,6 +235,13 @@ Preparation& Session::preparation() {
   if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
     GatewayLink::of(*this, server_);
   }
+  // This mark has no reply, and holds until the next script or its transaction has ended.
+  if (parsed.argc == 2 && of_gateway() && args_of(parsed)[0] == "GATEWAY" &&
+      args_of(parsed)[1] == "REPLICA") {
+    *used = parsed.end;
+    request.as_replica = true;
+    return true;
+  }
   const Route route = route_of(parsed);
   // Like requests of a pipeline share an entry, and so do all that a source has sent together.
   if (source != nullptr ? *used == 0 : !parsed.same_command) ++server_.batch().run;
@@ -265,6 +272,7 @@ Preparation& Session::preparation() {
   }
   *used = parsed.end;
   if (request.has_waited || request.preparation || request.progress) request.end();
+  if (request.as_replica) request.as_replica = in_multi;
   request.came_at = arrival.mono;
   if (output.unsent_bytes() >= kSendAtOnceBytes) {
     if (!output.held()) send_now();
@@ -283,6 +291,7 @@ size_t Session::run_requests(std::string_view input, MonoTime* clock_now) {
     std::vector<std::string_view> words;
     RequestParser().parse(input, &used, &words, {input.size(), true});
     request.end();
+    request.as_replica = false;
   }
   if (!request.has_waited) request.came_at = arrival.mono;
   bool all_ran = false;

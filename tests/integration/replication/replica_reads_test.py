@@ -3,6 +3,8 @@ import contextlib
 import signal
 import time
 
+import pytest
+
 from fixtures import load
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
@@ -68,6 +70,30 @@ def test_what_a_replica_leaves_to_the_primary_is_answered_there():
         check_equal(at_replica(group.ports[replica], reader, "EVALSHA", sha, 1, "k"), 1)
         writer("SCRIPT", "FLUSH")
         check(reader.error("EVALSHA", sha, 1, "k").startswith("NOSCRIPT"), "a flushed script")
+
+
+@pytest.mark.parametrize("command", ["EVAL", "EVALSHA"])
+def test_a_script_at_the_read_port_runs_as_at_a_replica_of_redis(command):
+    with replica_of_group() as (group, replica, writer, reader), \
+            Client(group.gateways[replica]) as listener:
+        def call(script):
+            name = script if command == "EVAL" else writer("SCRIPT", "LOAD", script)
+            return command, name, 1, "k"
+
+        counts = "return redis.call('pfcount', KEYS[1])"
+        publishes = "return redis.call('publish', 'news', redis.call('pfcount', KEYS[1]))"
+        writes = "return redis.call('del', KEYS[1])"
+        writer("PFADD", "k", "a", "b")
+        listener("SUBSCRIBE", "news")
+        check_equal(at_replica(group.ports[replica], reader, *call(counts)), 2)
+        check_equal([reader(*call(publishes)), listener.read()], [1, [b"message", b"news", b"2"]])
+        for script in writes, "#!lua\n" + counts:
+            check(reader.error(*call(script)).startswith("READONLY"), script)
+        counted, refused = reader.pipeline([("MULTI",), call(counts), call(writes), ("EXEC",)])[-1]
+        check_equal([counted, str(refused)[:8]], [2, "READONLY"])
+        for words in ("EVAL_RO", publishes, 1, "k"), call("#!lua flags=no-writes\n" + publishes):
+            check("from read-only scripts" in reader.error(*words), str(words))
+        check_equal(writer("EXISTS", "k"), 1)
 
 
 def test_a_script_that_failed_at_the_replica_may_be_sent_again():
