@@ -320,6 +320,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   if (changes) {
     nesting.changed = true;
     nesting.turned_away = false;
+    if (request.rereads) return reply.error(kReadLost);
   }
   CommandContext context(outer, reply, command, args, in_script);
   MonoTime clock_now = clock_.mono();

@@ -5,12 +5,16 @@
 // A lone write cannot, so it is remembered only if it has changed something. Workers that poll
 // empty queues thus write nothing to the log.
 //
+// A script that has only read leaves a Receipt in place of a long reply. Its retry runs again, but
+// may not write, and is answered only if the reply cannot show a later write of its client.
+//
 // Any user may send TAG, because a gateway logs in as its clients do. So a number proves nothing,
 // and counts only for the user that has sent it. This file has that rule and its exceptions.
 #include "server/gateways/gateway_link.h"
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "resp/protocol/refusals.h"
 #include "server/server.h"
@@ -20,6 +24,36 @@ namespace {
 
 constexpr std::string_view kForgotten =
     "UNKNOWN this write was carried out before, or may have been; what it answered is not known";
+
+// It is stored as an error, which is what a node of an older release answers the retry with.
+struct Receipt {
+  static constexpr std::string_view kHead = "-UNKNOWN read ";
+  static constexpr size_t kDigits = 16;
+
+  uint64_t digest = 0;      // of the reply
+  uint64_t last_write = 0;  // the client's newest number before it that has no receipt
+
+  std::string encode() const {
+    return std::string(kHead) + hex16(digest) + hex16(last_write) + "\r\n";
+  }
+  static std::optional<Receipt> parse(std::string_view reply) {
+    if (reply.size() != kHead.size() + 2 * kDigits + 2 || !reply.starts_with(kHead)) return {};
+    const auto take = [reply](size_t place, uint64_t* into) {
+      const std::string_view digits = reply.substr(kHead.size() + place * kDigits, kDigits);
+      return parse_number(digits, into, 16) == std::errc();
+    };
+    Receipt receipt;
+    if (!take(0, &receipt.digest) || !take(1, &receipt.last_write)) return {};
+    return receipt;
+  }
+};
+
+// The newest number of the tag's client that may have changed something.
+uint64_t last_write_of(const Outcomes& outcomes, const WriteTag& tag) {
+  const Outcomes::Newest newest = outcomes.newest(tag);
+  const std::optional<Receipt> receipt = Receipt::parse(newest.reply);
+  return receipt ? receipt->last_write : newest.number;
+}
 
 // A gateway's own login has this administrative right, which it needs to act for other users.
 bool acts_for_others(const FrontClient& client) {
@@ -84,7 +118,8 @@ void quote_values(const CommandContext& c, const Route& route, const WriteTag& t
 // That the write was carried out, and what it answered: the output from `reply_start` on.
 // `value` is an empty string to work in. `ran` is null if no command has made the reply.
 void remember(const Route& route, const CommandContext* ran, const WriteTag& tag,
-              const Output& output, uint64_t reply_start, std::string& value) {
+              const Output& output, uint64_t reply_start, std::string& value,
+              bool has_only_read = false) {
   Shard& shard = *route.shard;
   HF_ASSERT(tag.user != WriteTag::kNoLogin && tag.gateway != WriteTag::kFollower);
   // A change is never logged without its number, whatever has happened since it was admitted.
@@ -96,6 +131,14 @@ void remember(const Route& route, const CommandContext* ran, const WriteTag& tag
   if (remembered.has_reply) output.copy_from(reply_start, &value);  // The reply is its last part.
   if (remembered.has_reply && size > QuotableKeys::kLeastValueBytes && ran != nullptr) {
     quote_values(*ran, route, tag, size, value);
+    if (has_only_read && value.size() > Remembered::kMaxReplyBytes) {
+      value.clear();
+      output.copy_from(reply_start, &value);
+      const std::string receipt =
+          Receipt{hash_of(value, 0), last_write_of(shard.keyspace().catalog().outcomes(), tag)}.encode();
+      value.clear();
+      Remembered{tag, true, receipt}.encode(&value);
+    }
   }
   shard.emit(Effect::remember(value));
 }
@@ -163,6 +206,11 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
   Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
   if (session_.in_multi) session_.discard_transaction();
+  context.observe(*route.shard, outcome.seq);  // Its entry may not be committed yet.
+  const bool has_receipt = outcome.found == Outcomes::Found::kReply && !outcome.quotes &&
+                           context.command.has(kNoMandatoryKeys) && Receipt::parse(outcome.reply);
+  session_.request.rereads = has_receipt && !route.spans;
+  if (session_.request.rereads) return false;
   std::optional<std::string> spelled_out;
   if (outcome.found == Outcomes::Found::kReply && outcome.quotes) {
     spelled_out = QuotedValues(route.shard->keyspace()).spell_out(outcome.reply);
@@ -173,20 +221,21 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
     }
   }
   const uint64_t start = session_.output.position();
-  if (outcome.found == Outcomes::Found::kReply) {
+  if (has_receipt) {
+    session_.reply.error(kReadLost);
+  } else if (outcome.found == Outcomes::Found::kReply) {
     session_.output.append(outcome.reply);
     mark_as_run(start, true);
   } else {
     session_.reply.error(kForgotten);
   }
-  // Its entry may not be committed yet.
-  context.observe(*route.shard, outcome.seq);
   session_.finish_reply(context, start);
   return true;
 }
 
 void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
-                                   const WriteTag& number, uint64_t reply_start) {
+                                   const WriteTag& number, uint64_t reply_start, bool has_only_read) {
+  HF_ASSERT(!session_.request.rereads);
   if (session_.in_multi) {  // It was MULTI, and the number is that of EXEC.
     session_.request.number = number;
   } else if (session_.request.guards) {
@@ -196,16 +245,39 @@ void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
   } else if (route.shard != nullptr) {
     WriteTag stored = number;
     if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
-    remember(route, &context, stored, session_.output, reply_start, context.operands());
+    remember(route, &context, stored, session_.output, reply_start, context.operands(), has_only_read);
   }
   session_.quotable.end();
 }
 
-bool GatewayLink::is_worth_remembering(CommandContext& context, const WriteTag& number) const {
+void GatewayLink::end_run(CommandContext& context, const Route& route, const WriteTag& number,
+                          uint64_t reply_start) {
+  const NodeRequest& request = session_.request;
+  const bool is_script = context.command.has(kNoMandatoryKeys);
+  if (request.rereads) {
+    HF_ASSERT(is_script && !request.nesting.took_effect);
+    if (may_answer_reread(*route.shard, number, reply_start)) return;
+    session_.output.rewind(reply_start);
+    return session_.reply.error(kReadLost);
+  }
   const bool has_ended = !session_.in_multi && !context.waits();
-  if (!number.is_lone || !has_ended) return true;
-  const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
-  return took_effect(context) || (nests && session_.request.nesting.took_effect);
+  const bool nests = is_script || context.command.has(kRunsQueue);
+  if (!number.is_lone || !has_ended || took_effect(context) ||
+      (nests && request.nesting.took_effect)) {
+    remember_outcome(context, route, number, reply_start, is_script && !request.nesting.changed);
+  }
+}
+
+// The new reply will do if it equals the first, or if the client has written nothing since.
+bool GatewayLink::may_answer_reread(Shard& shard, const WriteTag& number,
+                                    uint64_t reply_start) const {
+  if (session_.request.nesting.changed) return false;
+  const Outcomes& outcomes = shard.keyspace().catalog().outcomes();
+  if (last_write_of(outcomes, number) < number.number) return true;
+  const std::optional<Receipt> receipt = Receipt::parse(outcomes.find(number).reply);
+  std::string reply;
+  session_.output.copy_from(reply_start, &reply);
+  return receipt && receipt->digest == hash_of(reply, 0);
 }
 
 // A wait came to nothing: that too is said once. Within the entry that another command has begun,

@@ -33,10 +33,11 @@ class GatewayLink {
 
   // False: the numbered command has run already or waits on another connection, and is dealt with.
   bool is_first_run(CommandContext& context, const Route& route, const WriteTag& number);
-  // For a command that has run at one shard.
-  bool is_worth_remembering(CommandContext& context, const WriteTag& number) const;
+  // For a numbered command that has run at one shard. Its reply may be replaced by an error.
+  void end_run(CommandContext& context, const Route& route, const WriteTag& number,
+               uint64_t reply_start);
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
-                        uint64_t reply_start);
+                        uint64_t reply_start, bool has_only_read = false);
   void remember_timeout(uint64_t reply_start);
   static std::string watcher_name(const WriteTag& number);
   // The reply is that of a command that has run, so the gateway must pass it on (G5).
@@ -61,6 +62,7 @@ class GatewayLink {
 
  private:
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
+  bool may_answer_reread(Shard& shard, const WriteTag& number, uint64_t reply_start) const;
 
   Session& session_;
   Server& server_;

@@ -166,9 +166,7 @@ void Session::start_over(const CommandContext& context) {
   if (failed && is_refusal(context, start)) {
     if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
   } else {
-    if (number.given() && gateway->is_worth_remembering(context, number)) {
-      gateway->remember_outcome(context, route, number, start.position);
-    }
+    if (number.given()) gateway->end_run(context, route, number, start.position);
     if (failed && context.command.has(kNoMandatoryKeys) && !traced && of_gateway()) {
       gateway->mark_as_run(start.position);
     }
@@ -237,6 +235,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     executor.run(context, clock_now);
     return finish_reply(&command, start, context.observed());
   }
+  request.rereads = false;
   if (number.given() && !gateway->is_first_run(context, route, number)) return;
   if (route.spans) {
     request.nesting = {};

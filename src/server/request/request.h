@@ -88,6 +88,7 @@ struct NodeRequest {
   Budget budget;
   MonoTime came_at = {};  // when it was read
   bool has_waited = false;
+  bool rereads = false;  // Its script is a retry of one that has only read, and must not write.
   bool stands_in = false;          // A replica answers it, and must give what the primary would.
   uint64_t large_reply_bytes = 0;  // of a reply that was taken back for lack of room
   uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
