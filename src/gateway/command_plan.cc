@@ -17,8 +17,8 @@ constexpr CommandPlan split(Merge merge, bool writes, uint8_t step = 1, uint8_t 
           .step = step,
           .tail = tail,
           .writes = writes,
-          .here = send_gathered,
-          .applies = may_gather};
+          .here = send_batch,
+          .applies = may_batch};
 }
 constexpr CommandPlan all(Merge merge, bool writes) {
   return {.route = CommandRoute::kAll,
@@ -55,8 +55,8 @@ constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
                              .writes = false};
 
 constexpr PlanRow kRows[] = {
-    {"mget", as(Trait::kJoins, split(Merge::kGather, false))},
-    {"mset", as(Trait::kJoins, split(Merge::kOk, true, 2))},
+    {"mget", split(Merge::kGather, false)},
+    {"mset", split(Merge::kOk, true, 2)},
     {"del", split(Merge::kSum, true)},
     {"unlink", split(Merge::kSum, true)},
     {"exists", split(Merge::kSum, false)},
@@ -183,9 +183,10 @@ CommandPlan plan_by_row(const Command& command) {
   if (is_one_of(command, {"eval", "eval_ro"})) plan.script = ScriptUse::kText;
   if (is_one_of(command, {"evalsha", "evalsha_ro"})) plan.script = ScriptUse::kBySha;
   if (is_one_of(command, {"fcall", "fcall_ro"})) plan.script = ScriptUse::kFunction;
-  if (plan.script != ScriptUse::kNone) {
-    plan.here = send_gathered;
-    plan.applies = may_gather;
+  // A function is left out, because its variables would show how often it has started over.
+  if (!plan.waits && plan.script != ScriptUse::kFunction && !command.has(kNoMulti)) {
+    plan.here = send_batch;
+    plan.applies = may_batch;
   }
   plan_pop(command, plan);
   return plan;
@@ -209,6 +210,7 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   }
   if (plan.route == CommandRoute::kHere && plan.every_slot) return kOnIndexOfPrimary;
   if (plan.urgent) plan.in_multi = true;
+  if (plan.here == send_batch) plan.here = nullptr;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
   return merged || (plan.route == CommandRoute::kHere && is_one_of(command, {"wal", "volume"}))
              ? unmerged(plan)

@@ -69,7 +69,6 @@ enum class Trait : uint8_t {
   kAsksOne,  // Where requests may span shards, one node answers for all slots.
   kChecked,  // It shows the keys of all shards, and so is a CheckedRead.
   kOneSlot,  // Its keys must have one slot, even where requests may span shards.
-  kJoins,    // Several of them can go as one, with all their arguments.
   kPublish,
   kCountsSubscribers,
   kSelect,

@@ -23,7 +23,7 @@ namespace holdfast {
 struct KnownScript {
   uint64_t serial = 0;  // no other script has it, not even the same text after SCRIPT FLUSH
   std::string text;
-  bool named = false;                  // loaded, or called by its hash
+  bool named = false;  // loaded, or called by its hash
 };
 
 class KnownScripts {

@@ -458,8 +458,8 @@ const OptionSpec kTable[] = {
      "Matters only without gateway.ordered. yes: a script or function keeps its place in a "
      "pipeline only for the keys that it declares, which is faster. no: for all keys."},
     {yes_no(&O::gateway_ordered), "gateway.ordered", "", "", kRuntime,
-     "yes: in a cluster, all commands of a pipeline take effect in order, which costs a round trip "
-     "each time the slot changes. no: only those on the same key do."},
+     "yes: in a cluster, all commands of a pipeline take effect in order, and go in batches that "
+     "lock their keys. no: only those on the same key do, which is faster."},
     {yes_no(&O::gateway_standalone), "gateway.standalone", "", "", kRuntime,
      "yes: a cluster's gateway appears as a plain server, so that clients which look for a cluster "
      "stay with it. no: INFO and CLUSTER describe the nodes."},

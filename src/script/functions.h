@@ -32,7 +32,7 @@ struct Function {
 struct Library {
   std::string name;
   std::string code;
-  std::map<std::string, Function> functions;       // by name
+  std::map<std::string, Function> functions;  // by name
 };
 
 class Functions {

@@ -172,6 +172,18 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
   executor.begin(context, route, 0);
   const bool decided = decide_group(spanning->group(), number);
   if (decided) take_decision(*spanning, number, traced);
+  // A refusal says nothing about an earlier copy, unless it is stored under their number. Only then
+  // can the gateway send the requests of a lost batch one by one.
+  const Transaction* const queue = queue_of(command);
+  const bool stores_refusal = !decided && queue != nullptr && queue->is_gathered() &&
+                              number.given() && !number.is_lone && route.shard->accepts_writes();
+  if (stores_refusal) {
+    std::string_view reason = spanning->error();
+    if (reason.starts_with("ERR ")) reason.remove_prefix(sizeof "ERR");
+    discard_transaction();
+    reply.error(std::string(errors::kUndone) + " because of: " + std::string(reason));
+    gateway->remember_outcome(context, route, number, start);
+  }
   const MonoTime now = server_.clock().mono();
   const CallTimes times{request.came_at, now, now};
   const CommitPoint wrote = executor.end(context, route, times);
@@ -185,6 +197,8 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     context.observe(spanning->context().observed());
     traced ? trace_reply(context, wrote, times, start, spanning->id())
            : finish_reply(context, start);
+  } else if (stores_refusal) {
+    finish_reply(context, start);
   } else {
     if (of_gateway()) gateway->refused.note(number, route.slot, request.came_at);
     refuse(&command, spanning->error());

@@ -108,7 +108,8 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
       request_(c.origin.cross_shard),
       ends_at_(c.origin.request.nesting.ends_at),
       db_(c.client.settings.db),
-      read_only_((read_only_command && !c.origin.request.as_replica) || (flags & kScriptNoWrites) != 0),
+      read_only_((read_only_command && !c.origin.request.as_replica) ||
+                 (flags & kScriptNoWrites) != 0),
       allow_oom_(allows_oom(c, flags)),
       any_slot_(may_use_other_slots(session_of(c), flags)) {
   HF_ASSERT(server_.scripting().running == nullptr);

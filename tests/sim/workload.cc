@@ -67,7 +67,8 @@ Workload::Workload(Random& random, const Story& story, int database)
       parts_(story.parts),
       spans_(story.transactions),
       mixes_(story.mixtures),
-      forgets_(story.forgets) {
+      forgets_(story.forgets),
+      ordered_(story.ordered) {
   history_.set_pipelined();
   transactions_.set_pipelined();
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
@@ -147,6 +148,7 @@ Reply Workload::unwrap(Way way, const Reply& last) {
 
 // Commands follow SELECT at once, so a gateway that refuses it must not run them.
 std::optional<Asked> Workload::at_gateway(uint32_t client) {
+  if (spans_ && ordered_) transactions_.set_ordered(client);
   const std::string_view script =
       mixes_ && random_.one_in(2) ? kRunsAndLooksAround : kRunsArguments;
   connections_[client] = {std::string(script) + " -- " + std::to_string(database_) + " " +

@@ -11,7 +11,8 @@
 // A workload has one database. In any other than 0, the keys of an MSET or a transaction have no
 // common tag, and half of the scripts do not declare theirs. A flush deletes every object.
 //
-// In a story of transactions, those keys have no common tag either (workload_shards.cc).
+// In a story of transactions, those keys have no common tag either (workload_shards.cc). If its
+// gateways are ordered, their clients' transactions must keep their order over all keys.
 //
 // In a story of mixtures, clients of gateways send pipelines on one key. Their scripts also call
 // INFO and KEYS, and return errors that look like a node's refusals.
@@ -157,13 +158,14 @@ class Workload {
   Asked lone_step(uint32_t client, const history::Step& step);
   Asked run_as_multi(uint32_t client, const Plan& plan);
   Asked run_two(uint32_t client);
+  Asked lone_steps(uint32_t client);
   Asked run_as_script(uint32_t client, const Plan& plan);
   Asked watch_and_run(uint32_t client, const Plan& plan);
   Asked stir_shards();
 
   Random& random_;
   const int database_;
-  const bool one_slot_, rollback_, flushes_, parts_, spans_, mixes_, forgets_;
+  const bool one_slot_, rollback_, flushes_, parts_, spans_, mixes_, forgets_, ordered_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;

@@ -57,6 +57,15 @@ Request command_of(const Step& step, const std::string& key) {
   return step.is_append ? Request{"RPUSH", key, element} : Request{"LRANGE", key, "0", "-1"};
 }
 
+Asked together(const Asked& first, const Asked& second) {
+  Asked both{first.requests, [first, second](std::span<const Reply> got) {
+               first.answered(got.first(first.requests.size()));
+               second.answered(got.last(second.requests.size()));
+             }};
+  both.requests.append_range(second.requests);
+  return both;
+}
+
 }  // namespace
 
 struct Workload::Plan {
@@ -113,8 +122,9 @@ Asked Workload::ask_over_shards(uint32_t client) {
   switch (random_.below(12)) {
     case 0:
     case 1:
-    case 2:
       return lone_step(client, any_step());
+    case 2:
+      return lone_steps(client);
     case 3:
       return read_strings(client);
     case 4:
@@ -191,14 +201,17 @@ Asked Workload::run_two(uint32_t client) {
     return random_.one_in(3) ? run_as_script(client, draw_plan())
                              : run_as_multi(client, draw_plan());
   };
-  Asked both = one();
-  const Asked second = one();
-  both.answered = [first = both, second](std::span<const Reply> got) {
-    first.answered(got.first(first.requests.size()));
-    second.answered(got.last(second.requests.size()));
-  };
-  both.requests.insert(both.requests.end(), second.requests.begin(), second.requests.end());
-  return both;
+  const Asked first = one();
+  return together(first, one());
+}
+
+// A gateway makes a batch of these, if they change the slot often enough.
+Asked Workload::lone_steps(uint32_t client) {
+  Asked all = lone_step(client, any_step());
+  for (uint64_t i = 3 + random_.below(4); i > 0; --i) {
+    all = together(all, lone_step(client, any_step()));
+  }
+  return all;
 }
 
 // The script declares all its keys, one of them, or none. It may say that it will use others.

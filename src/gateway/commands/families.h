@@ -72,12 +72,10 @@ Async<> settle_sentinel(GatewaySession& session);
 // A gateway that knows no address of its own is reached where the client has reached it.
 Address shown_address(const GatewaySession& session, const Address& address);
 
-// Sends a request over several shards together with those that follow it in a pipeline, or with the
-// reads of other clients.
-bool may_gather(GatewaySession& session, const ClientRequest& request);
-Async<> send_gathered(GatewaySession& session, ClientRequest& request);
-bool may_read_jointly(GatewaySession& session, const ClientRequest& request);
-Async<> read_jointly(GatewaySession& session, ClientRequest& request);
+// Sends a request together with those that follow it in a pipeline, or with the reads of other
+// clients (batches.cc).
+bool may_batch(GatewaySession& session, const ClientRequest& request);
+Async<> send_batch(GatewaySession& session, ClientRequest& request);
 
 // Notes the script that the request names, so that its node gets it. False: its text is not known
 // here, and find_script() has to ask.

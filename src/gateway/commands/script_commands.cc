@@ -107,7 +107,8 @@ bool note_script(GatewaySession& session, ClientRequest& request) {
     use_script(session, request, script);
   }
   request.roams = session.nodes.topology.spans_shards &&
-                  !session.nodes.options().gateway_declared_keys && !mutant(Mutant::kOvertakeScript);
+                  !session.nodes.options().gateway_declared_keys &&
+                  !mutant(Mutant::kOvertakeScript);
   return script != nullptr || use != ScriptUse::kBySha;
 }
 

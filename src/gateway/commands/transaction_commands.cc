@@ -65,11 +65,11 @@ Async<> mixed_exec(GatewaySession& session) {
 }
 
 bool needs_steps(GatewaySession& session, const ClientRequest& request) {
-  return is_mixed(session) || may_gather(session, request);
+  return is_mixed(session) || may_batch(session, request);
 }
 
 Async<> exec_in_steps(GatewaySession& session, ClientRequest& request) {
-  return is_mixed(session) ? mixed_exec(session) : send_gathered(session, request);
+  return is_mixed(session) ? mixed_exec(session) : send_batch(session, request);
 }
 
 Async<> watch_keys(GatewaySession& session, ClientRequest& request) {

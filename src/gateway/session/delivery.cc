@@ -439,7 +439,10 @@ void Delivery::on_lost(NodeCall& call) {
   --in_flight_;
   if (client_.closing()) return;
   if (call.streamed()) return client_.close_now("the connection to a node broke within an answer");
-  if (!call.read_only()) call.access = CallAccess::kLostWrite;
+  if (!call.read_only()) {
+    call.access = CallAccess::kLostWrite;
+    call.fails_fast = false;  // Only a retry can tell whether it has run.
+  }
   if (has_held_too_often(call)) return end_held(call);
   if (call.watched() && call.read_only()) return answer_unwatched(call);
   const bool may_be_repeated = call.read_only() || call.number != 0;  // G3

@@ -5,8 +5,8 @@
 //    again, it is sent again only when all others have been answered, and a command that a later
 //    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
 //    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
-//    write. A script may use undeclared keys, so it is in flight only with commands of its own slot.
-//    Reads in a lane for reads are never in flight together with other commands.
+//    write. A script may use undeclared keys, so it is in flight only with commands of its own
+//    slot. Reads in a lane for reads are never in flight together with other commands.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -42,7 +42,7 @@ class Delivery final : public ReplySink {
     virtual void on_all_parts(Fanout& fanout) = 0;  // have been answered
     // Nothing is in flight. Either all is answered, or some calls wait for retry().
     virtual void on_landed() = 0;
-    virtual void on_login_refused() = 0;      // by a node, which had accepted it before
+    virtual void on_login_refused() = 0;  // by a node, which had accepted it before
 
    protected:
     ~Owner() = default;

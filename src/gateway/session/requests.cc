@@ -81,11 +81,9 @@ inline Lane GatewaySession::lane_for(const ClientRequest& request) const {
       !nodes.are_holdfast()) {
     return Lane::kMixed;
   }
-  const bool wants_nearest =
-      settings.reads_backups || port == GatewayPort::kRead || nodes.options().gateway_reads_nearest;
   const bool has_no_shard =
       !nodes.topology.unsharded && request.command->has(kNoMandatoryKeys) && request.args[2] == "0";
-  if (wants_nearest && !has_no_shard) return Lane::kNearestReads;
+  if (wants_nearest() && !has_no_shard) return Lane::kNearestReads;
   return links.are_needed() ? Lane::kMixed : Lane::kReads;
 }
 

@@ -80,6 +80,10 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   using FrontClient::input_ended;
   using FrontClient::wait_for_itself;
   int protocol() const { return reply.protocol(); }
+  bool wants_nearest() const {
+    return settings.reads_backups || port == GatewayPort::kRead ||
+           nodes.options().gateway_reads_nearest;
+  }
   // Runs the handler that servers have for the command, which needs no data.
   void run_here(const ClientRequest& request);
   // Runs it for its effect alone. False: it has failed, and its error is the reply.
@@ -118,7 +122,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   uint64_t redirects_to = 0;          // a client of another gateway that is known to exist
   bool hears_other_gateways = false;  // It may be sent invalidations from there.
   StackExchangeSigns stackexchange;
-  std::set<uint64_t> named_scripts;  // the serials of all that it has named
+  std::set<uint64_t> named_scripts;       // the serials of all that it has named
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
 
   // --- for the gateway ---

@@ -16,6 +16,9 @@
 namespace holdfast {
 namespace {
 
+// The gateway then sends the requests one by one, and most of them need only one shard.
+constexpr std::string_view kBetterAlone = "ERR one of these requests has to go by itself";
+
 // After one conflict a script waits for all its declared keys, so that it meets no more of them.
 std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction* queue) {
   std::vector<LockedKey> keys;
@@ -137,7 +140,7 @@ void CrossShardRequest::end_script() {
 
 void CrossShardRequest::begin_anew() {
   end_script();
-  done_ = 0;
+  done_ = waits_of_scripts_ = 0;
   db_ = first_db_;
   reply_.clear();
   code_version_.reset();
@@ -250,6 +253,7 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   if (command.has(kNoMandatoryKeys)) return run_script(command, args);
   if (name == "select" || name == "ssubscribe") return run_at_home(c, command, args, protocol);
   if (const std::string reason = refusal_over_shards(c, command, args); !reason.empty()) {
+    if (is_gathered()) attempt().fail(kBetterAlone);
     return "-" + reason + "\r\n";
   }
   const bool in_script = &c != &context_;
@@ -300,7 +304,11 @@ std::string CrossShardRequest::call(CommandContext& script, const Command& comma
                                     std::span<const std::string_view> args, uint32_t flags,
                                     ReplyWriter& reply, bool drops_reply) {
   constexpr size_t kMostLockBytes = 256 << 20;
+  constexpr uint64_t kWaitsOfGathered = 16;  // More round trips cost more than a commit of its own.
   SuspendedScript& own = *script_;
+  if (is_gathered() && waits_of_scripts_ > kWaitsOfGathered * (done_ + 1)) {
+    attempt().fail(kBetterAlone);
+  }
   while (!stops_script()) {
     const Reply answer = run_one(script, command, args, flags, reply.protocol(), drops_reply);
     if (stops_script()) break;

@@ -135,7 +135,8 @@ void remember(const Route& route, const CommandContext* ran, const WriteTag& tag
       value.clear();
       output.copy_from(reply_start, &value);
       const std::string receipt =
-          Receipt{hash_of(value, 0), last_write_of(shard.keyspace().catalog().outcomes(), tag)}.encode();
+          Receipt{hash_of(value, 0), last_write_of(shard.keyspace().catalog().outcomes(), tag)}
+              .encode();
       value.clear();
       Remembered{tag, true, receipt}.encode(&value);
     }
@@ -234,7 +235,8 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
 }
 
 void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
-                                   const WriteTag& number, uint64_t reply_start, bool has_only_read) {
+                                   const WriteTag& number, uint64_t reply_start,
+                                   bool has_only_read) {
   HF_ASSERT(!session_.request.rereads);
   if (session_.in_multi) {  // It was MULTI, and the number is that of EXEC.
     session_.request.number = number;
@@ -245,7 +247,8 @@ void GatewayLink::remember_outcome(CommandContext& context, const Route& route,
   } else if (route.shard != nullptr) {
     WriteTag stored = number;
     if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
-    remember(route, &context, stored, session_.output, reply_start, context.operands(), has_only_read);
+    remember(route, &context, stored, session_.output, reply_start, context.operands(),
+             has_only_read);
   }
   session_.quotable.end();
 }

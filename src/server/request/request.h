@@ -79,8 +79,8 @@ struct NodeRequest {
     slots = nullptr;
   }
 
-  WriteTag number;      // TAG
-  bool guards = false;  // The number came by BEFORE, and names a write that must not have run.
+  WriteTag number;          // TAG
+  bool guards = false;      // The number came by BEFORE, and names a write that must not have run.
   bool as_replica = false;  // GATEWAY REPLICA: its scripts come from a read port.
   std::unique_ptr<const std::vector<SlotRange>> slots;  // WITHIN; null: all that are served here
   std::shared_ptr<const ReadCheck> check;               // that came with those slots, if any
@@ -88,9 +88,9 @@ struct NodeRequest {
   Budget budget;
   MonoTime came_at = {};  // when it was read
   bool has_waited = false;
-  bool rereads = false;  // Its script is a retry of one that has only read, and must not write.
-  bool stands_in = false;          // A replica answers it, and must give what the primary would.
-  uint64_t large_reply_bytes = 0;  // of a reply that was taken back for lack of room
+  bool rereads = false;    // Its script is a retry of one that has only read, and must not write.
+  bool stands_in = false;  // A replica answers it, and must give what the primary would.
+  uint64_t large_reply_bytes = 0;         // of a reply that was taken back for lack of room
   uint64_t small_reply_end = UINT64_MAX;  // in the output, while it runs and may be taken back
   Stage stage = Stage::kNew;
   Told told;                                 // by the runs before it started over

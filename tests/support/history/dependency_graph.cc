@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <tuple>
 
 namespace holdfast::history {
@@ -17,6 +18,7 @@ DependencyGraph::DependencyGraph(const TransactionHistory& history, const Versio
     if (order.happened(id)) add_steps(id);
   }
   add_moments();
+  add_pipelines();
   index_edges();
 }
 
@@ -80,6 +82,17 @@ void DependencyGraph::add_moments() {
     } else if (now != kNone) {
       edges_.push_back({now, event.id, Dependency::kRealTime, 0, 0});
     }
+  }
+}
+
+void DependencyGraph::add_pipelines() {
+  std::map<uint32_t, TransactionId> last;  // by client
+  for (TransactionId id = 0; id < transactions_; ++id) {
+    const Transaction& transaction = history_.transaction(id);
+    if (transaction.outcome != Outcome::kOk || !history_.ordered(transaction.client)) continue;
+    const auto [before, is_first] = last.try_emplace(transaction.client, id);
+    if (!is_first) edges_.push_back({before->second, id, Dependency::kPipeline, 0, 0});
+    before->second = id;
   }
 }
 

@@ -15,7 +15,7 @@
 
 namespace holdfast::history {
 
-enum class Dependency : uint8_t { kWriteWrite, kWriteRead, kReadWrite, kRealTime };
+enum class Dependency : uint8_t { kWriteWrite, kWriteRead, kReadWrite, kRealTime, kPipeline };
 
 class DependencyGraph {
  public:
@@ -27,7 +27,7 @@ class DependencyGraph {
   struct Link {
     TransactionId from;
     Dependency kind;
-    KeyId key;      // but of kRealTime
+    KeyId key;      // but of kRealTime and kPipeline
     Value element;  // what `from` appended (ww, wr), or did not see (rw)
   };
   using Cycle = std::vector<Link>;
@@ -54,6 +54,7 @@ class DependencyGraph {
   void add_versions(KeyId key);
   void add_steps(TransactionId id);
   void add_moments();
+  void add_pipelines();
   void index_edges();
   std::vector<uint32_t> components() const;
   Cycle cycle_through(Node start, const std::vector<uint32_t>& component) const;

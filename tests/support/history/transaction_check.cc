@@ -18,13 +18,14 @@ std::string class_of(const DependencyGraph::Cycle& cycle) {
                      : count(Dependency::kWriteRead) > 0  ? "G1c, circular information flow"
                                                           : "G0, interleaved writes";
   if (count(Dependency::kRealTime) > 0) name += ", in real time";
+  if (count(Dependency::kPipeline) > 0) name += ", in a pipeline";
   return name;
 }
 
 std::string text_of(const TransactionHistory& history, const Link& link, TransactionId to) {
   const std::string from = "T" + std::to_string(link.from);
   const std::string other = "T" + std::to_string(to);
-  const std::string key = link.kind == Dependency::kRealTime ? "" : history.name(link.key);
+  const std::string key = link.kind >= Dependency::kRealTime ? "" : history.name(link.key);
   const std::string element = value_text(link.element);
   switch (link.kind) {
     case Dependency::kWriteWrite:
@@ -35,6 +36,8 @@ std::string text_of(const TransactionHistory& history, const Link& link, Transac
       return "rw: " + from + " read " + key + " before " + other + " appended " + element;
     case Dependency::kRealTime:
       return "rt: " + from + " had returned before " + other + " was sent";
+    case Dependency::kPipeline:
+      return "po: " + other + " was sent behind " + from;
   }
   return {};
 }

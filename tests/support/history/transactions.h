@@ -10,6 +10,7 @@
 //   wr  it read what another one appended
 //   rw  it read a list before another one appended to it
 //   rt  it was sent after another one had returned
+//   po  it was sent behind another one, by a client that is `ordered`
 // A cycle of these is a contradiction; without one, the transactions in any order that respects
 // them give exactly the replies seen. Found before that, as they need no cycle: elements from
 // nowhere or of a failed transaction, elements that are there twice, reads that disagree on the
@@ -21,6 +22,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -58,6 +60,11 @@ class TransactionHistory {
   void set_pipelined() { pipelined_ = true; }
   bool pipelined() const { return pipelined_; }
 
+  // The answered transactions of this client take effect in the order in which it has sent them,
+  // whatever their keys.
+  void set_ordered(uint32_t client) { ordered_.insert(client); }
+  bool ordered(uint32_t client) const { return ordered_.contains(client); }
+
   KeyId add_key(std::string name);
 
   // A transaction was sent at `at`. REQUIRES: at least one step.
@@ -87,6 +94,7 @@ class TransactionHistory {
   std::vector<Transaction> transactions_;
   std::vector<Step> steps_;
   std::vector<Value> pool_;
+  std::set<uint32_t> ordered_;
   int64_t moment_ = 0;
   bool pipelined_ = false;
 };

@@ -83,4 +83,17 @@ TEST_CASE("transactions: what a correct store does is accepted" * doctest::test_
   }
 }
 
+TEST_CASE("transactions: an ordered client's pipeline keeps its order over all keys") {
+  TransactionHistory history;
+  const KeyId report = history.add_key("report"), pointer = history.add_key("pointer");
+  const auto first = history.invoke(1, 1, {Step::append(report, 1)});
+  const auto second = history.invoke(1, 2, {Step::append(pointer, 2)});
+  history.ok(history.invoke(2, 3, {Step::read(pointer), Step::read(report)}), 4, {{2}, {}});
+  history.ok(first, 5, {});
+  history.ok(second, 6, {});
+  CHECK(check_transactions(history).verdict == Verdict::kCorrect);
+  history.set_ordered(1);
+  CHECK(check_transactions(history).why.contains("po: T1 was sent behind T0"));
+}
+
 }  // namespace holdfast::transactions_test

@@ -124,7 +124,8 @@ void pfcount_command(CommandContext& c) {
   uint64_t count = 0;
   if (object != nullptr && !hll::stored_count(value, &count)) {
     if (!hll::estimate(value, &count)) return c.fail(kDamaged);
-    const bool may_write = !c.shard().failed() && c.shard().serves() && !c.origin.request.as_replica;
+    const bool may_write =
+        !c.shard().failed() && c.shard().serves() && !c.origin.request.as_replica;
     if (may_write) c.write_range(key, hll::kCountAt, hll::count_bytes(count));
   }
   c.reply.integer(static_cast<int64_t>(count));
