@@ -63,18 +63,21 @@ bool is_shareable(const OptionSpec& option) {
          (option.runtime && option.type != "secret" && std::ranges::none_of(kOwn, is_own));
 }
 
+// With a limit on memory, a coordinator would evict its map.
+bool takes_shared(const Options& options, std::string_view name) {
+  return options.shared_settings &&
+         (options.mode != Mode::kCoordinator || name.starts_with("balance."));
+}
+
 // A newer version may have shared a setting that this one does not know.
 std::vector<const OptionSpec*> apply_settings(const SharedState::Entries& before,
                                               const SharedState::Entries& settings,
                                               Options& options) {
   std::vector<const OptionSpec*> changed;
-  if (!options.shared_settings) return changed;
   for (const auto& [name, value] : settings) {
     const auto old = before.find(name);
     if (old != before.end() && old->second == value) continue;
-    if (SharedState::is_remark(name)) continue;
-    // With a limit on memory, a coordinator would evict its map.
-    if (options.mode == Mode::kCoordinator && !name.starts_with("balance.")) continue;
+    if (SharedState::is_remark(name) || !takes_shared(options, name)) continue;
     const OptionSpec* option = find_option(name);
     const RedisSetting* setting = find_redis_setting(name);
     Status set = Status::invalid("this version does not know it");

@@ -1,5 +1,5 @@
-// SharedState: the users and settings that were changed through a gateway. They hold for all nodes
-// and gateways of a group or cluster, and win over their files.
+// SharedState: the users and settings that commands have changed in a group or cluster. They hold
+// for all its nodes and gateways, and win over their files.
 //
 // It is one value, with a revision that grows with every change. The log of one shard decides on it
 // (kSharedSlot), and server/gateways/shared_keeper.h spreads it.
@@ -46,6 +46,8 @@ struct SharedState {
 
 // Whether the option can be the same for all processes. Addresses, paths and secrets cannot.
 bool is_shareable(const OptionSpec& option);
+// Whether a process with these options goes by that setting if it is shared.
+bool takes_shared(const Options& options, std::string_view name);
 // Gives `options` those of `settings` that differ from `before`, and returns the options set.
 std::vector<const OptionSpec*> apply_settings(const SharedState::Entries& before,
                                               const SharedState::Entries& settings,

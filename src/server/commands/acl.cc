@@ -2,7 +2,6 @@
 // resp/acl/acl_user.h; closing clients and the file's I/O are the server's (resp/acl/access.cc).
 #include <algorithm>
 #include <ranges>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -47,50 +46,25 @@ void acl_list(CommandContext& c) {
   }
 }
 
-// A change that leaves the user as it is needs no other node. So it can be repeated at each.
 void set_user(CommandContext& c) {
-  Access& access = c.server.front().access();
-  const AclUser* before = access.acl().find(c.args[2]);
-  Acl trial(c.server.commands());
-  trial.set_all_channels_by_default(c.options().resp_acl_all_channels);
-  if (before != nullptr) trial.put(*before);
-  const std::string error = trial.set_user(c.args[2], c.args.subspan(3));
-  if (!error.empty()) return fail_if(c, error);
-  const AclUser& after = *trial.find(c.args[2]);
-  if (!after.passwords().empty() && !may_have_password(c, c.options())) return;
-  const bool changes = before == nullptr || before->describe() != after.describe();
-  const bool shuts_out = before != nullptr && before->enabled() && !after.enabled();
-  if (!changes || !is_passed_on(c, c.args[2], shuts_out)) {
-    return fail_if(c, access.set_user(c.args[2], c.args.subspan(3), c.client));
+  if (passes_on_user(c, c.args[2])) return pass_on(c, c.args);
+  const auto is_password = [](auto rule) { return rule.starts_with('>') || rule.starts_with('#'); };
+  if (std::ranges::any_of(c.args.subspan(3), is_password) && !may_have_password(c, c.options())) {
+    return;
   }
-  const std::vector<std::string> words(c.args.begin() + 2, c.args.end());
-  std::vector<std::string_view> change(c.args.begin(), c.args.end());
-  const std::string whole = "reset " + after.describe();
-  if (!access.shared().users.contains(c.args[2])) {  // The primary may know it otherwise, or not.
-    change.resize(3);
-    for (const auto rule : std::views::split(whole, ' ')) change.emplace_back(rule);
-  }
-  pass_on(c, change, [&access, &client = c.client, words](ReplyWriter& reply, bool is_shared) {
-    const std::vector<std::string_view> rules(words.begin() + 1, words.end());
-    const std::string why = is_shared ? "" : access.set_user(words[0], rules, client);
-    why.empty() ? reply.ok() : reply.error("ERR " + why);
-  });
+  fail_if(c, c.server.front().access().set_user(c.args[2], c.args.subspan(3), c.client));
 }
 
 void delete_users(CommandContext& c) {
-  Access& access = c.server.front().access();
-  std::set<std::string> names;
-  for (const std::string_view name : c.args.subspan(2)) {
-    if (name == "default") return c.fail("ERR The 'default' user cannot be removed");
-    if (access.acl().find(name) != nullptr) names.emplace(name);
+  const auto names = c.args.subspan(2);
+  if (std::ranges::contains(names, "default")) {
+    return c.fail("ERR The 'default' user cannot be removed");
   }
-  // The primary leaves out a user that only this node has.
-  const auto finish = [&access, &client = c.client, names](ReplyWriter& reply, bool) {
-    for (const std::string& name : names) access.delete_user(name, client);
-    reply.integer(std::ssize(names));
-  };
-  const auto is_passed = [&c](const std::string& name) { return is_passed_on(c, name, true); };
-  std::ranges::any_of(names, is_passed) ? pass_on(c, c.args, finish) : finish(c.reply, false);
+  const auto is_passed = [&c](std::string_view name) { return passes_on_user(c, name); };
+  if (std::ranges::any_of(names, is_passed)) return pass_on(c, c.args);
+  c.reply.integer(std::ranges::count_if(names, [&c](std::string_view name) {
+    return c.server.front().access().delete_user(name, c.client);
+  }));
 }
 
 void reply_selector(CommandContext& c, const AclSelector& selector) {
@@ -137,9 +111,7 @@ void dry_run(CommandContext& c) {
 
 void acl_load(CommandContext& c) { fail_if(c, c.server.front().access().load_acl_file(c.client)); }
 
-void acl_save(CommandContext& c) {
-  if (keeps_shared_users(c)) fail_if(c, c.server.front().access().save_acl_file());
-}
+void acl_save(CommandContext& c) { fail_if(c, c.server.front().access().save_acl_file()); }
 
 void categories(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);

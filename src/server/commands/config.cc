@@ -1,7 +1,7 @@
 // CONFIG: the option table (options/options.h) under our names and Redis's.
 //
 // SET is all or nothing: every pair is tried on a copy of the options, which then takes their
-// place.
+// place. Only the lack of a primary can refuse the shared pairs after this node's own were made.
 #include "server/commands/config.h"
 
 #include <algorithm>
@@ -13,7 +13,6 @@
 #include "base/log.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
-#include "resp/acl/revoked.h"
 #include "resp/command_table.h"
 #include "resp/facts.h"
 #include "server/cluster_admin.h"
@@ -40,6 +39,8 @@ struct ConfigChange {
   const RedisSetting* setting = nullptr;
   std::string_view name;
   std::string_view value;
+
+  std::string_view shared_name() const { return option != nullptr ? option->name : setting->name; }
 };
 
 // What holds already may be set to itself, also where it cannot be changed.
@@ -146,23 +147,9 @@ bool change_group(CommandContext& c, const Changes& changes, const Options& chan
   return reason.empty() || refuse(c, setting_refusal(regroups->name, reason));
 }
 
-// Tries all changes on `changed`. They are named rightly before the first is tried, as in Redis.
 // False when an error was replied.
-bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
-  if (c.argc() % 2 != 0) return refuse(c);
-  for (size_t i = 2; i < c.argc(); i += 2) {
-    ConfigChange change;
-    if (!find_change(c, i, &change)) return false;
-    if (change.option == nullptr && change.setting == nullptr) continue;
-    const auto same = [&change](const ConfigChange& other) {
-      return other.option == change.option && other.setting == change.setting;
-    };
-    if (std::ranges::any_of(*changes, same)) {
-      return refuse(c, setting_refusal(change.name, "duplicate parameter"));
-    }
-    changes->push_back(change);
-  }
-  for (const auto& [option, setting, name, value] : *changes) {
+bool try_changes(CommandContext& c, const Changes& changes, Options* changed) {
+  for (const auto& [option, setting, name, value] : changes) {
     if (option != nullptr && !option->set(*changed, value).ok()) {
       return refuse(c, setting_refusal(name, redis_refusal(*option, value)));
     }
@@ -176,48 +163,36 @@ bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
   return true;
 }
 
-// Whether that password would change the shared user "default".
-bool changes_shared_password(CommandContext& c, const std::string& password) {
-  if (!is_passed_on(c, "default", false)) return false;
-  const AclUser& user = c.server.front().access().acl().default_user();
-  return password.empty() ? !user.no_password()
-                          : user.passwords() != std::vector{password_hash(password)};
-}
-
-void share_password(CommandContext& c, const ConfigChange& change) {
-  if (c.argc() > 4) {
-    return c.fail(setting_refusal(change.name, "it is shared: set it in a command of its own"));
+// All changes are named rightly before the first is tried, as in Redis. False when an error was
+// replied.
+bool find_changes(CommandContext& c, Changes* changes) {
+  if (c.argc() % 2 != 0) return refuse(c);
+  for (size_t i = 2; i < c.argc(); i += 2) {
+    ConfigChange change;
+    if (!find_change(c, i, &change)) return false;
+    if (change.option == nullptr && change.setting == nullptr) continue;
+    const auto same = [&change](const ConfigChange& other) {
+      return other.option == change.option && other.setting == change.setting;
+    };
+    if (std::ranges::any_of(*changes, same)) {
+      return refuse(c, setting_refusal(change.name, "duplicate parameter"));
+    }
+    changes->push_back(change);
   }
-  pass_on(c, c.args,
-          [&server = c.server, option = change.option, password = std::string(change.value)](
-              ReplyWriter& reply, bool) {
-            server.options().resp_password = password;
-            server.apply_setting(*option);
-            reply.ok();
-          });
+  return true;
 }
 
-void config_set(CommandContext& c) {
-  Changes changes;
+// Makes the changes that concern only this process. False when an error was replied.
+bool change_own(CommandContext& c, const Changes& changes) {
   Options changed = c.options();
-  if (!try_changes(c, &changes, &changed)) return;
-  const ConfigChange* password = find_of(changes, is_password);
-  const bool has_password =
-      !changed.resp_password.empty() || c.server.front().access().shared().has_passwords();
-  if (has_password && (password != nullptr || find_of(changes, is_membership) != nullptr) &&
-      !may_have_password(c, changed)) {
-    return;
-  }
-  if (password != nullptr && changes_shared_password(c, changed.resp_password)) {
-    return share_password(c, *password);
-  }
-  if (!change_group(c, changes, changed)) return;
+  if (!try_changes(c, changes, &changed)) return false;
+  if (!change_group(c, changes, changed)) return false;
   const ConfigChange* secures = find_of(changes, is_secured);
   const auto& change_tls = c.server.hooks().change_tls;
   if (secures != nullptr) {
-    if (!change_tls) return c.fail(setting_refusal(secures->name, "can't set immutable config"));
+    if (!change_tls) return refuse(c, setting_refusal(secures->name, "can't set immutable config"));
     const Status done = change_tls(changed.tls);
-    if (!done.ok()) return c.fail(setting_refusal(secures->name, done.message()));
+    if (!done.ok()) return refuse(c, setting_refusal(secures->name, done.message()));
   }
   std::swap(c.server.options(), changed);
   if (const ConfigChange* moves = find_of(changes, is_address)) {
@@ -226,7 +201,8 @@ void config_set(CommandContext& c) {
       std::swap(c.server.options(), changed);
       if (change_tls) (void)change_tls(c.options().tls);
       (void)c.server.front().clients().listen_again();
-      return c.fail(setting_refusal(moves->name, "Unable to listen there: " + listens.message()));
+      return refuse(c,
+                    setting_refusal(moves->name, "Unable to listen there: " + listens.message()));
     }
   }
   for (const auto& [option, setting, name, value] : changes) {
@@ -235,7 +211,40 @@ void config_set(CommandContext& c) {
       tell_without_effect(*setting);
     }
   }
-  c.reply.ok();
+  return true;
+}
+
+// The node that is asked keeps a password in its options too, so that CONFIG REWRITE saves it.
+void pass_changes_on(CommandContext& c, const Changes& changes) {
+  std::vector<std::string_view> words = {"CONFIG", "SET"};
+  for (const ConfigChange& change : changes) words.insert(words.end(), {change.name, change.value});
+  const ConfigChange* password = find_of(changes, is_password);
+  if (password == nullptr) return pass_on(c, words);
+  pass_on(c, words,
+          [&server = c.server, option = password->option, word = std::string(password->value)] {
+            server.options().resp_password = word;
+            server.apply_setting(*option);
+          });
+}
+
+void config_set(CommandContext& c) {
+  Changes changes;
+  Options changed = c.options();
+  if (!find_changes(c, &changes) || !try_changes(c, changes, &changed)) return;
+  const ConfigChange* password = find_of(changes, is_password);
+  const bool has_password =
+      !changed.resp_password.empty() || c.server.front().access().shared().has_passwords();
+  if (has_password && (password != nullptr || find_of(changes, is_membership) != nullptr) &&
+      !may_have_password(c, changed)) {
+    return;
+  }
+  Changes own, passed;
+  for (const ConfigChange& change : changes) {
+    (passes_on_setting(c, change.shared_name()) ? passed : own).push_back(change);
+  }
+  const bool will_be_refused = !passed.empty() && !c.may_block();
+  if (!will_be_refused && !change_own(c, own)) return;
+  passed.empty() ? c.reply.ok() : pass_changes_on(c, passed);
 }
 
 // The coordinators that the cluster has now, so that a node finds them even without its disk. The
@@ -262,7 +271,6 @@ void rewrite_command(CommandContext& c) {
   if (!c.server.hooks().rewrite || c.options().config_file.empty()) {
     return c.fail("ERR The server is running without a config file");
   }
-  if (!keeps_shared_users(c) || !keeps_shared_settings(c)) return;
   Access& access = c.server.front().access();
   Options options = c.options();
   options.users = access.configured_users();
@@ -352,10 +360,8 @@ std::map<std::string, std::string, std::less<>> config_values(
 bool check_config_set(CommandContext& c, SharedState::Entries* settings) {
   Changes changes;
   Options changed = c.options();
-  if (!try_changes(c, &changes, &changed)) return false;
-  for (const auto& [option, setting, name, value] : changes) {
-    settings->emplace(option != nullptr ? option->name : setting->name, value);
-  }
+  if (!find_changes(c, &changes) || !try_changes(c, changes, &changed)) return false;
+  for (const ConfigChange& change : changes) settings->emplace(change.shared_name(), change.value);
   return true;
 }
 

@@ -21,10 +21,6 @@ std::string setting_refusal(std::string_view name, std::string_view reason);
 // Checks the CONFIG SET in `c.args`, and gives what it sets by the names of SharedState::settings.
 // False, and the error is replied, if something is wrong.
 bool check_config_set(CommandContext& c, SharedState::Entries* settings);
-// A shared user or setting wins at the next start, so saving this node's own change of it would be
-// in vain. False, and the error is replied, if there is such a change.
-bool keeps_shared_users(CommandContext& c);
-bool keeps_shared_settings(CommandContext& c);
 
 // For a command that gives a user a password. False, and the error is replied, if a node with these
 // options would need cluster.secret for that.

@@ -384,32 +384,6 @@ bool change_shared(CommandContext& c, const std::function<void(SharedState&)>& c
   return log_change(c, *before, std::move(state));
 }
 
-bool keeps_shared_users(CommandContext& c) {
-  const Access& access = c.server.front().access();
-  for (const auto& [name, rules] : access.shared().users) {
-    const AclUser* user = access.acl().find(name);
-    if (!c.options().resp_shared_users || rules == (user == nullptr ? "" : user->describe())) {
-      continue;
-    }
-    c.fail("ERR user '" + name + "' is shared, so a restart would undo its change at this node: " +
-           "repeat that at a gateway, or as SHARE ACL SETUSER or SHARE ACL DELUSER");
-    return false;
-  }
-  return true;
-}
-
-bool keeps_shared_settings(CommandContext& c) {
-  Options restarted = c.options();
-  const SharedState& shared = c.server.front().access().shared();
-  for (const OptionSpec* option : apply_settings({}, shared.settings, restarted)) {
-    if (option->get(restarted) == option->get(c.options())) continue;
-    c.fail("ERR " + std::string(option->name) + " is shared, so a restart would undo its change " +
-           "at this node: repeat that at a gateway, or as SHARE CONFIG SET, or use SHARE DROP");
-    return false;
-  }
-  return true;
-}
-
 std::span<const CommandSpec> share_commands() { return kShareCommands; }
 
 }  // namespace holdfast

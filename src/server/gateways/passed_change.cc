@@ -1,6 +1,7 @@
 // See passed_change.h.
 #include "server/gateways/passed_change.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,17 +9,29 @@
 
 #include "base/assert.h"
 #include "base/net/memory_conn.h"
+#include "base/text/parse_number.h"
 #include "resp/protocol/append_command.h"
-#include "resp/protocol/errors.h"
 #include "resp/protocol/resp_conn.h"
+#include "server/cluster_admin.h"
 #include "server/server.h"
 
 namespace holdfast {
 namespace {
 
 constexpr std::string_view kChangeUnconfirmed =
-    "ERR the primary has not confirmed this change for all nodes: see `holdfast status`, and "
-    "send it to a gateway";
+    "-ERR the primary has not confirmed this change for all nodes: see `holdfast status`, and "
+    "send it again";
+
+// Returns an empty text if the map names nobody.
+std::string primary_of_shared(const ClusterMap& map) {
+  const ClusterShard* shard = map.shard(SlotOwners(map).owner(kSharedSlot));
+  const NodeRecord* node = shard == nullptr ? nullptr : map.node(shard->primary().node);
+  return node == nullptr ? "" : node->resp_address;
+}
+
+bool has_peers(const Options& options) {
+  return options.mode != Mode::kStandalone || options.replication != Replication::kNone;
+}
 
 class PassedChange {
  public:
@@ -27,6 +40,10 @@ class PassedChange {
     std::vector<std::string_view> words = {"SHARE"};
     words.append_range(args);
     append_command(&request_, words);
+    if (const ClusterAdmin* coordinator = server.hooks().admin) {  // It redirects nobody.
+      dial(primary_of_shared(coordinator->map()));
+      return;
+    }
     auto [dials, accepts] = connect_in_memory(server.reactor(), Address::unix_socket("node"));
     auto& session = static_cast<FrontClient&>(clients_.adopt(std::move(accepts)));
     session.user = &server.front().access().unrestricted_user();  // The client's right is checked.
@@ -35,13 +52,16 @@ class PassedChange {
     conn_->send(request_);
   }
 
-  // Returns the error, or an empty text for success; nothing while that is not known.
+  // Returns the line that SHARE has replied, or nothing while the client has to wait.
   std::optional<std::string> outcome() {
+    if (conn_ == nullptr) return std::string(kChangeUnconfirmed);
     while (const std::optional<std::string> line = conn_->take_line()) {
       const bool failed = line->starts_with('-');
-      if (stage_ == Stage::kSpreads) return "";
+      if (line->empty()) return std::string(kChangeUnconfirmed);
+      if (stage_ == Stage::kSpreads) return reply_;
       if (stage_ == Stage::kChanges && !failed) {
         stage_ = Stage::kSpreads;  // The change is committed only now.
+        reply_ = *line;
         std::string wait;
         append_command(&wait, {"SHARE", "WAIT"});
         conn_->send(std::move(wait));
@@ -51,13 +71,13 @@ class PassedChange {
       } else if (stage_ == Stage::kLogsIn) {
         if (!log_in()) return std::string(kChangeUnconfirmed);
       } else if (!line->starts_with("-MOVED ")) {
-        return line->substr(1);
+        return line;
       } else if (!dial(line->substr(line->rfind(' ') + 1))) {
         return std::string(kChangeUnconfirmed);
       }
     }
     if (!conn_->closed()) return std::nullopt;
-    return std::string(stage_ == Stage::kSpreads ? "" : kChangeUnconfirmed);
+    return stage_ == Stage::kSpreads ? reply_ : std::string(kChangeUnconfirmed);
   }
 
  private:
@@ -87,7 +107,7 @@ class PassedChange {
 
   Server& server_;
   Clients& clients_;
-  std::string request_;
+  std::string request_, reply_;
   std::unique_ptr<RespConn> conn_;
   Stage stage_ = Stage::kChanges;
   std::vector<std::string> untried_;  // passwords
@@ -96,35 +116,48 @@ class PassedChange {
 
 }  // namespace
 
-// A coordinator has no data, so the users of its own files are nobody else's concern.
-bool is_passed_on(CommandContext& c, std::string_view user, bool shuts_out) {
-  const Options& options = c.options();
-  if (c.server.hooks().shared == nullptr || !options.resp_shared_users) return false;
-  const bool has_peers =
-      options.mode == Mode::kStorage ||
-      (options.mode == Mode::kStandalone && options.replication != Replication::kNone);
-  return c.server.front().access().shared().users.contains(user) || (shuts_out && has_peers);
+bool passes_on_user(const CommandContext& c, std::string_view user) {
+  if (c.server.hooks().shared == nullptr || !c.options().resp_shared_users) return false;
+  return has_peers(c.options()) || c.server.front().access().shared().users.contains(user);
 }
 
-void pass_on(CommandContext& c, std::span<const std::string_view> command, FinishChange finish) {
+bool passes_on_setting(const CommandContext& c, std::string_view name) {
+  // Machines differ in these, and an operator may need them for a node that has no primary.
+  constexpr std::string_view kOfMachine[] = {"memory.limit", "data.", "engine.", "log."};
+  if (name == "resp.password") return passes_on_user(c, "default");
+  const Options& options = c.options();
+  const OptionSpec* option = find_option(name);
+  if (c.server.hooks().shared == nullptr || (option != nullptr && !is_shareable(*option)) ||
+      !takes_shared(options, name)) {
+    return false;
+  }
+  const auto is_of = [name](std::string_view start) { return name.starts_with(start); };
+  return (has_peers(options) && std::ranges::none_of(kOfMachine, is_of)) ||
+         c.server.front().access().shared().settings.contains(name);
+}
+
+void pass_on(CommandContext& c, std::span<const std::string_view> command,
+             std::function<void()> on_shared) {
   constexpr int64_t kPatienceMs = 10'000;
   HF_ASSERT(c.server.hooks().shared != nullptr);
   if (!c.may_block()) {
-    return c.fail("ERR this changes a user on all nodes, so send it outside of a transaction");
+    return c.fail("ERR this change holds for all nodes, so send it outside of a transaction");
   }
   const auto change = std::make_shared<PassedChange>(c.server, command);
-  const auto answered = [change, finish = std::move(finish)](ReplyWriter& reply) {
-    const std::optional<std::string> error = change->outcome();
-    if (!error) return false;
-    if (error->empty() || *error == errors::kFollows) {
-      finish(reply, error->empty());
-    } else {
-      reply.error(*error);
+  const auto answered = [change, on_shared = std::move(on_shared)](ReplyWriter& reply) {
+    const std::optional<std::string> line = change->outcome();
+    if (!line) return false;
+    if (line->starts_with('-')) {
+      reply.error(line->substr(1));
+      return true;
     }
+    if (on_shared) on_shared();
+    int64_t count = 0;
+    parse_number(line->substr(1), &count) == std::errc() ? reply.integer(count) : reply.ok();
     return true;
   };
   session_of(c).wait_until(BlockReason::kSleep, answered, kPatienceMs,
-                           [](ReplyWriter& reply) { reply.error(kChangeUnconfirmed); });
+                           [](ReplyWriter& reply) { reply.error(kChangeUnconfirmed.substr(1)); });
 }
 
 }  // namespace holdfast

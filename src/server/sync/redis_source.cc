@@ -513,6 +513,8 @@ std::string RedisSource::refusal(const SourceStream* from, const Command& comman
   const bool stuck =
       copies() && !incoming_.whole() && (client() == nullptr || stream_->state == State::kGreets);
   if (stuck && command.full_name == "flushall") return {};
+  // A source sends no users and settings, so those remain this deployment's to change.
+  if (command.full_name.starts_with("share|")) return {};
   if ((flags & kWrite) != 0) return std::string(errors::kFollows);
   const bool shows_data = (flags & (kReadonly | kNoMandatoryKeys)) != 0 ||
                           (!command.has(kLoading) && !command.has(kStale));

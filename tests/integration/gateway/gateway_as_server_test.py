@@ -12,6 +12,7 @@ from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
                               run, wait_for)
+from fixtures.own_users import empty_acl_file, load_user
 from fixtures.reference import Redis, raw_reply
 
 GATEWAY = "conf/cluster/gateway.yaml"
@@ -26,11 +27,13 @@ def teardown_module():
 
 @functools.cache
 def cluster():
-    made = running.enter_context(Cluster(STEADY, coordinators=1, gateways=1, shards=3, replicas=1))
+    made = running.enter_context(
+        Cluster(STEADY, empty_acl_file(), coordinators=1, gateways=1, shards=3, replicas=1))
     made.whole()
     for node in made.storage():
-        made.ask(node, "ACL", "SETUSER", "web", "on", ">pw", "~a*", "+@all", "-@admin")
-        made.ask(node, "ACL", "SETUSER", "guest", "on", "nopass", "~a*", "+get")
+        with made.client(node) as c:
+            load_user(c, "web", "on >pw ~a* +@all -@admin")
+            load_user(c, "guest", "on nopass ~a* +get")
     return made
 
 

@@ -10,12 +10,13 @@ from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import connect, tag_in
 from fixtures.group import Group
 from fixtures.harness import ReplyError, Server, check, check_equal, info, main, wait_for
+from fixtures.own_users import empty_acl_file, load_user
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    with Cluster(STEADY, "resp.max_clients=200", coordinators=1, gateways=2, shards=3,
-                 replicas=1) as made:
+    with Cluster(STEADY, "resp.max_clients=200", empty_acl_file(), coordinators=1, gateways=2,
+                 shards=3, replicas=1) as made:
         made.whole()
         made.tags = [tag_in(made.view(shard)) for shard in (1, 2, 3)]
         yield made
@@ -44,10 +45,10 @@ def setting(client, name):
     client("CONFIG", "SET", name, "no")
 
 
-def at_nodes(cluster, *command):
+def at_nodes(cluster, *user):
     for name in cluster.storage():
         with cluster.client(name) as node:
-            node(*command)
+            load_user(node, *user)
 
 
 def has_reply(client, seconds=0):
@@ -270,20 +271,20 @@ def test_a_pop_over_shards_needs_only_its_own_right(cluster):
 def test_nothing_runs_behind_a_multi_that_a_node_refuses():
     """The keys b and a are in different shards. The secret gives the gateway a login of its own."""
     bump = ("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", 2, "b", "n")
-    with Cluster(STEADY, "cluster.secret=" + "s" * 32, coordinators=1, gateways=1, shards=2,
-                 replicas=1) as own:
+    with Cluster(STEADY, "cluster.secret=" + "s" * 32, empty_acl_file(), coordinators=1, gateways=1,
+                 shards=2, replicas=1) as own:
         own.whole()
         with clients(own, 1) as (c,):
             c("RPUSH", "a", 1, 2, 3)
             c.pipeline([("MULTI",), ("EXEC",)])
             for denied in "-multi", "-@transaction":
-                at_nodes(own, "ACL", "SETUSER", "default", denied)
+                at_nodes(own, "default", "on nopass ~* &* +@all", denied)
                 check("NOPERM" in c.error("BLPOP", "b", "a", 1), denied)
                 reply = c.pipeline([("MULTI",), ("LPOP", "a"), ("EXEC",)])[-1]
                 check("NOPERM" in str(reply), reply)
                 check_equal([c.pipeline([bump] * 3), c("LLEN", "a")], [[1, 2, 3], 3])
                 c("DEL", "b", "n")
-            at_nodes(own, "ACL", "SETUSER", "default", "+@all")
+            at_nodes(own, "default", "on nopass ~* &* +@all")
             c("XADD", "s", "1-0", "f", "v")
             c("ACL", "SETUSER", "default", "-@all", "+blpop", "+xread")
             check_equal(c("BLPOP", "b", "a", 1), [b"a", b"1"])
@@ -300,8 +301,7 @@ def test_a_client_with_a_cache_pops_over_shards_without_the_right_to_multi(clust
 
 
 def test_the_rights_of_a_user_of_the_nodes_hold_for_what_a_gateway_runs_itself(cluster):
-    at_nodes(cluster, "ACL", "SETUSER", "local", "on", ">secret", "~*", "+@transaction", "+set",
-             "+dbsize", "+cluster|keyslot")
+    at_nodes(cluster, "local", "on >secret ~* +@transaction +set +dbsize +cluster|keyslot")
     with clients(cluster, 2) as (admin, c):
         c("AUTH", "local", "secret")
         replies = c.pipeline([("MULTI",), ("SET", "local", 1), ("FLUSHALL",), ("EXEC",)])
@@ -340,8 +340,8 @@ def test_a_wait_ends_when_entries_can_be_claimed(cluster, shards):
 def test_a_watch_ends_without_the_right_to_unwatch(cluster, shared):
     keys, user = [f"{tag}unwatched{shared}" for tag in cluster.tags], f"watcher{shared}"
     with clients(cluster, 2) as (admin, c):
-        rules = ("ACL", "SETUSER", user, "on", ">secret", "~*", "+@all", "-unwatch")
-        admin(*rules) if shared else at_nodes(cluster, *rules)
+        rules = (user, "on", ">secret", "~*", "+@all", "-unwatch")
+        admin("ACL", "SETUSER", *rules) if shared else at_nodes(cluster, *rules)
         c("AUTH", user, "secret")
         for ending in [("DISCARD",)], [("DEL", *keys), ("EXEC",)]:
             c.pipeline([("WATCH", *keys, "a", "b", "c", "d"), ("MULTI",), *ending])

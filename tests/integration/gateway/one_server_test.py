@@ -434,7 +434,7 @@ def test_a_lone_gateway_without_the_secret_follows_a_password_that_comes_back():
                 check_equal(late("BLPOP", "l", 0.01), None)
 
 
-def test_a_node_does_not_save_what_the_shared_state_would_undo():
+def test_a_single_server_changes_what_is_shared_for_good():
     with tempfile.TemporaryDirectory() as home:
         users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")
         users.write_text("")
@@ -445,14 +445,15 @@ def test_a_node_does_not_save_what_the_shared_state_would_undo():
             c("SHARE", "CONFIG", "SET", "slowlog-max-len", 11)
             check_equal([c("ACL", "SAVE"), c("CONFIG", "REWRITE")], ["OK", "OK"])
             c("CONFIG", "SET", "slowlog-max-len", 33)
-            check("slowlog.max_len is shared" in c.error("CONFIG", "REWRITE"), "a setting")
-            c("REPLICAOF", "127.0.0.1", source.port)  # Only now does a change stay at the node.
-            c("ACL", "DELUSER", "app")
-            check("'app' is shared" in c.error("ACL", "SAVE"), "a user")
+            c("REPLICAOF", "127.0.0.1", source.port)
+            check_equal(c("ACL", "DELUSER", "app"), 1)
+            check_equal([c("ACL", "SAVE"), c("CONFIG", "REWRITE")], ["OK", "OK"])
             wait_for("the copy", lambda: b"master_link_status:up" in c("INFO", "replication"))
-            c("REPLICAOF", "NO", "ONE")
-            c("SHARE", "ACL", "DELUSER", "app")
-            check_equal(c("ACL", "SAVE"), "OK")
+            server.kill()
+            server.start()
+            with server.client() as later:
+                check_equal(later("CONFIG", "GET", "slowlog-max-len")[1], b"33")
+                check_equal(later("ACL", "USERS"), [b"default"])
 
 
 # --- databases ---

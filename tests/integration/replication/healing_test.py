@@ -63,10 +63,10 @@ def test_later_nodes_join_and_stay_out_once_removed():
 
 
 def test_a_password_is_changed_node_by_node():
-    with Group(SMALL, gateway_ports=True) as group:
+    with Group(SMALL, "resp.shared_users=no", gateway_ports=True) as group:
         primary = group.primary()
         other = next(n for n in group.ports if n != primary)
-        for node in group.ports:
+        for node in group.ports:  # Without shared users, this stands for a change of its file.
             group.ask(node, "CONFIG", "SET", "resp.password", "old")
         with group.client(other) as c:
             c("AUTH", "old")

@@ -24,6 +24,7 @@ from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from fixtures.http_port import served
 from fixtures.machines import machine
+from fixtures.own_users import empty_acl_file, load_user
 
 PASSWORD = "classified-password"
 SETTINGS = [f"resp.password={PASSWORD}", "engine.wal_bytes=8mb"]
@@ -185,13 +186,22 @@ def ask_each(ports, *commands):
     return replies
 
 
+def add_local_user(ports):
+    for port in ports:
+        with administrator(port) as c:
+            if c("CONFIG", "GET", "aclfile")[1]:
+                load_user(c, "local", *RULES)
+            else:  # A single server shares nothing by itself.
+                c("ACL", "SETUSER", "local", *RULES)
+
+
 def fill(port, nodes):
     ask_each([port], *[command.format(THEIRS[kind]).split()
                        for kind, commands in CONTENTS.items() for command in commands],
              ["SET", HIDDEN[0], "classified"], ["HSET", HIDDEN[1], "f", "classified"],
              ["RPUSH", KEY + "mine:list", "string", "hash"],
              ["FT.CREATE", "i", "SCHEMA", "f", "TEXT"], ["ACL", "SETUSER", "shared", *RULES])
-    ask_each(nodes, ["ACL", "SETUSER", "local", *RULES])
+    add_local_user(nodes)
     stored = [talk(functools.partial(tcp, node),
                    [["AUTH", PASSWORD], TAG, ["GETSET", HIDDEN[0], "classified"]])
               for node in nodes]
@@ -256,7 +266,7 @@ def test_a_single_server():
 
 def test_a_group():
     with mock.patch("fixtures.group.Client", administrator), \
-            Group(*OF_NODES, sentinels=True) as group:
+            Group(*OF_NODES, empty_acl_file(), sentinels=True) as group:
         primary, nodes = group.primary(90), list(group.ports.values())
         for node in group.ports.keys() - {primary}:
             wait_for("all members", lambda n=node: group.caught_up(primary, n))
@@ -273,12 +283,12 @@ def test_a_group():
 
 def test_a_cluster():
     with mock.patch("fixtures.cluster.Client", administrator), \
-            Cluster(*OF_NODES, coordinators=1, storage=2, gateways=1, shards=2, replicas=1,
-                    gateway_ports=True) as cluster:
+            Cluster(*OF_NODES, empty_acl_file(), coordinators=1, storage=2, gateways=1, shards=2,
+                    replicas=1, gateway_ports=True) as cluster:
         cluster.whole()
         ports = cluster.ports
         nodes = [ports["s1"], ports["s2"]]
-        ask_each([ports["c1"]], ["ACL", "SETUSER", "local", *RULES])
+        add_local_user([ports["c1"]])
         with guarded(ports["g1"], nodes) as forms:
             doors = {"the coordinator": ports["c1"], "one node": nodes[0], "the other": nodes[1],
                      "a node's gateway": ports["g@s1"], "a lone gateway": ports["g1"]}

@@ -172,7 +172,9 @@ def test_a_member_with_an_old_file_leads_with_the_current_password():
 def test_files_that_disagree_are_named_and_then_overruled():
     with Group("resp.password=old", SECRET, gateway_ports=True) as group:
         for node in 2, 3:
-            logged_in(group.client(node), "old")("CONFIG", "SET", "requirepass", "edited")
+            group.kill(node)
+            group.servers[node].sets.append("resp.password=edited")
+            group.start(node)
         said = tool(group.directory, "edited", "rotate", "--port", group.ports[2], status=64)
         check(f"node 127.0.0.1:{group.ports[1]}: WRONGPASS" in said and "stop it" in said, said)
         group.kill(1)

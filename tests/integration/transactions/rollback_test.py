@@ -163,8 +163,11 @@ def test_a_gateway_tells_the_setting_of_the_primaries():
     with Cluster(STEADY, coordinators=1, storage=2, gateways=1, shards=2, replicas=1) as cluster:
         cluster.whole()
         for node, told in (("s1", b"no"), ("s2", b"yes")):
-            cluster.ask(node, "CONFIG", "SET", "transaction-rollback", "yes")
-            check_equal(cluster.ask("g1", "CONFIG", "GET", "transaction-rollback"),
+            cluster.servers[node].stop()
+            cluster.servers[node].sets.append("transaction.rollback=yes")
+            cluster.servers[node].start()
+            cluster.whole()
+            check_equal(cluster.ask("g1", "CONFIG", "GET", "transaction-rollback", timeout=30),
                         {"transaction-rollback": told})
 
 
