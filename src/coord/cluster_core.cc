@@ -265,10 +265,23 @@ bool ClusterCore::fresh(const Member& member) const {
   return !nodes_.is_suspect(member.node, now_);
 }
 
+void ClusterCore::note_gateway(NodeId id, const Node& heard) {
+  if (wished_.shards.empty() || !wished_.allows(StoreFormat::kOf04)) return;
+  if (nodes_.is_stale(heard, now_)) return;  // It may have been forgotten meanwhile.
+  const GatewayRecord record{id, heard.report.resp_address};
+  const auto at = std::ranges::lower_bound(wished_.gateways, id, {}, &GatewayRecord::id);
+  if (at == wished_.gateways.end() || at->id != id) {
+    wished_.gateways.insert(at, record);
+  } else if (std::exchange(*at, record) == record) {
+    return;
+  }
+  wish("gateway " + std::to_string(id) + " is expected");
+}
+
 // What a report says of the node itself.
 void ClusterCore::note_node(NodeId id, const Node& heard) {
-  if (heard.report.address.empty()) return;  // a gateway
   if (heard.report.revision > map_.revision || is_stranger(heard)) return;
+  if (heard.report.address.empty()) return note_gateway(id, heard);
   if (wished_.shards.empty() && has_copies(heard.report)) return;  // it may turn out to be one
   NodeRecord* known = wished_.node(id);
   if (known == nullptr) {

@@ -196,6 +196,7 @@ class ClusterCore {
   std::vector<Member> able_nodes() const;
   void ask_handover(const ClusterShard& shard, const Member& to, std::vector<Member> next,
                     Actions* actions);
+  void note_gateway(NodeId id, const Node& heard);
   void note_node(NodeId id, const Node& heard);
   void note_own_place();
   void bootstrap();

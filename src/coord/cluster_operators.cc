@@ -125,7 +125,8 @@ Status ClusterCore::drain(NodeId node, bool on, BootTime now, Actions* actions) 
 
 Status ClusterCore::forget(NodeId node, BootTime now, Actions* actions) {
   passed(now);
-  if (wished_.node(node) == nullptr) return Status::not_found("no such node");
+  const bool is_gateway = std::ranges::contains(wished_.gateways, node, &GatewayRecord::id);
+  if (wished_.node(node) == nullptr && !is_gateway) return Status::not_found("no such node");
   if (!nodes_.is_down(node, now_)) {
     return Status::unavailable("the node is running, or was a moment ago: stop it first");
   }
@@ -141,6 +142,7 @@ Status ClusterCore::forget(NodeId node, BootTime now, Actions* actions) {
     }
   }
   std::erase_if(wished_.nodes, [node](const NodeRecord& each) { return each.id == node; });
+  std::erase_if(wished_.gateways, [node](const GatewayRecord& each) { return each.id == node; });
   for (ClusterShard& shard : wished_.shards) {
     if (shard.learner.node == node) shard.learner = {};
   }
@@ -214,6 +216,10 @@ std::vector<Problem> ClusterCore::problems(BootTime now) const {
   for (const NodeRecord& node : map_.nodes) {
     if (!down(node.id)) continue;
     found.push_back({of_node(node.id), of_node(node.id) + " (" + node.resp_address + ") is down"});
+  }
+  for (const GatewayRecord& gateway : map_.gateways) {
+    const std::string name = "gateway " + std::to_string(gateway.id);
+    if (down(gateway.id)) found.push_back({name, name + " (" + gateway.resp_address + ") is gone"});
   }
   for (const GroupMember& coordinator : map_.coordinators) {
     if (std::ranges::contains(peers_.voters, coordinator.node)) continue;  // others tell

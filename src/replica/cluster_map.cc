@@ -103,6 +103,11 @@ void map_fields(Fields& io, ClusterMap& map, uint8_t version) {
   if (version >= kVersionElastic && map.elastic) elastic_fields(io, map);
   if (version >= kVersionOf03 && !map.elastic) zone_fields(io, map);
   if (version >= kVersionDevices) device_fields(io, map);
+  if (version < kVersionOf04) return;
+  for (GatewayRecord& gateway : io.list(map.gateways, kMaxNodes)) {
+    io.number(gateway.id);
+    io.text(gateway.resp_address, kMaxAddress);
+  }
 }
 
 }  // namespace

@@ -82,6 +82,13 @@ struct NodeRecord {
   bool operator==(const NodeRecord&) const = default;
 };
 
+// A gateway that runs in a process of its own. It is expected until an operator forgets it.
+struct GatewayRecord {
+  NodeId id = 0;
+  std::string resp_address;  // "HOST:PORT" for clients
+  bool operator==(const GatewayRecord&) const = default;
+};
+
 // Slots on their way from one shard to another (docs/internals/REPLICATION_MOVES.md). It is in the
 // map until both have said that it has ended. From none: their shard was lost, and they begin
 // empty.
@@ -128,6 +135,7 @@ struct ClusterMap {
   std::vector<Move> moves;   // likewise
   // In order of their numbers; none: as each node's cluster.coordinators says.
   std::vector<GroupMember> coordinators;
+  std::vector<GatewayRecord> gateways;  // in order of their ids; none below kOf04
 
   // A random number that tells this cluster from every other; 0: it has no shards yet, or the map
   // is old. It is kept and sent beside the encoded map, and not in it.

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "coord/node_reports.h"
 #include "replica/replica.h"
 #include "resp/notices.h"
 #include "server/metrics/health.h"
@@ -84,7 +85,7 @@ class Teller {
     for (const NodeRecord& node : map.nodes) add_node(map, node);
     for (const ClusterShard& shard : map.shards) add_shard(shard);
     add_coordinators(map);
-    add_gateways();
+    add_gateways(map);
     // Without a leader, nobody writes into the map that a node is down.
     if (admin_ == nullptr ||
         std::ranges::count(more_.coordinators, "leads", &ClusterStatus::Node::state) > 0)
@@ -173,14 +174,20 @@ class Teller {
     }
   }
 
-  void add_gateways() {
+  // The map has no gateways until the upgrade is finished. Only coordinators hear from them.
+  void add_gateways(const ClusterMap& map) {
+    if (admin_ == nullptr) return;
+    std::map<NodeId, std::string> addresses;
+    for (const GatewayRecord& gateway : map.gateways) addresses[gateway.id] = gateway.resp_address;
     for (const NodeId id : figures_.nodes()) {
       const NodeReport* report = report_of(id);
-      if (report == nullptr || !report->address.empty()) continue;
+      if (report != nullptr && report->address.empty()) addresses[id] = report->resp_address;
+    }
+    for (const auto& [id, address] : addresses) {
       ClusterStatus::Node& node = more_.gateways.emplace_back();
       node.id = id;
-      node.state = "up";
-      node.address = report->resp_address;
+      node.state = from_ms(admin_->silent_ms(id)) < SilenceLimits().down_after ? "up" : "down";
+      node.address = address;
       add_figures(&node, "gateway");
     }
   }

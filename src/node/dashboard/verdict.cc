@@ -136,7 +136,7 @@ class Judge {
     } else if (more_.kind == "server" && !nodes_.empty()) {
       findings_.push_back({&problem, kind, nodes_.front()});
     } else if (!is_among(kOfTheWhole, kind) && !kind.ends_with(kNode) &&
-               !kind.starts_with("coordinator ")) {
+               !kind.starts_with("coordinator ") && kind != "gateway ") {
       for (const auto& [text, reporter] : all_.reporters) {
         if (text == problem.text) findings_.push_back({&problem, kind, find_node(reporter)});
       }

@@ -159,6 +159,9 @@ constexpr Remedy kRemedies[] = {
     {"node ", ") is down",
      "Start that node, or check the network. If it is gone for good, wait until its copies are "
      "replaced, then send NODE FORGET."},
+    {"gateway ", ") is gone",
+     "Start that gateway, or check the network. If it is gone for good, send NODE FORGET with its "
+     "number."},
     {"coordinator *", ", or COORDINATOR REMOVE ",
      "Start that coordinator with an empty data.dir and with itself in cluster.coordinators, or "
      "take it out again with COORDINATOR REMOVE."},

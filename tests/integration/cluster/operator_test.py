@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import threading
 import time
+import urllib.request
 
 from fixtures import harness
 from fixtures.cluster import PATIENT, STEADY, Cluster, writers
@@ -344,6 +345,37 @@ def test_status_tells_of_a_whole_cluster():
         wait_for("a node is down", lambda: down in status(cluster, "c1")[1])
         code, text = status(cluster, primary)
         check(code == 1 and down in text, text)
+
+
+def test_a_gateway_is_missed_until_it_returns_or_is_forgotten():
+    def rows():
+        address = f"http://127.0.0.1:{cluster.http['c1']}/api/cluster"
+        with urllib.request.urlopen(address, timeout=5) as answer:
+            return [(row["node"], row["state"]) for row in json.load(answer)["gateways"]]
+
+    def wait_until_missed():
+        wait_for("the problem", lambda: gone in status(cluster, "s1")[1])
+        code, text = status(cluster, "s1")
+        check(code == 1 and "NODE FORGET" in text and "all is well" not in text, text)
+        wait_for("its row", lambda: rows() == [(number, "down")])
+
+    with Cluster(PATIENT, coordinators=1, gateways=1, http=True) as cluster:
+        cluster.healthy()
+        gateway, number = cluster.servers["g1"], cluster.id("g1")
+        gone = f"gateway {number} (127.0.0.1:{gateway.port}) is gone"
+        wait_for("the gateway", lambda: "running" in refused(cluster, "NODE", "FORGET", number))
+        gateway.kill()
+        wait_until_missed()
+        gateway.start()
+        wait_for("all is well", lambda: "all is well" in status(cluster, "s1")[1])
+        wait_for("its row", lambda: rows() == [(number, "up")])
+        gateway.kill()
+        cluster.servers["c1"].kill()
+        cluster.servers["c1"].start()
+        wait_until_missed()
+        check_equal(cluster.admin("NODE", "FORGET", number), "OK")
+        wait_for("all is well", lambda: "all is well" in status(cluster, "s1")[1])
+        wait_for("no row", lambda: rows() == [])
 
 
 def test_status_tells_of_copies_that_are_lost():

@@ -107,9 +107,12 @@ TEST_CASE("cluster map: its bytes") {
   CHECK(hex(encode_cluster_map(elastic_example())) == "06" + kPlain + "01" + kElastic + "00");
   ClusterMap finished = example_with_devices();
   finished.format = StoreFormat::kOf04;
+  finished.gateways = {{21, "g:1"}};
   const std::string with_devices = encode_cluster_map(finished);
   CHECK(with_devices[0] == 7);
-  CHECK(hex(with_devices).ends_with("020201027067ac02030201768020"));
+  CHECK(hex(with_devices)
+            .ends_with("020201027067ac02030201768020"
+                       "011503673a31"));
   CHECK(decode_cluster_map(with_devices).value() == finished);
 }
 
