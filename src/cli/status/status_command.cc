@@ -15,6 +15,7 @@
 #include "base/text/parse_number.h"
 #include "base/text/shell_word.h"
 #include "cli/known_servers.h"
+#include "cli/status/differences.h"
 #include "cli/status/this_machine.h"
 #include "cli/survey/node_health.h"
 #include "cli/tool_output.h"
@@ -75,6 +76,7 @@ Result<Diagnosis> diagnose_at(const Address& server, const Credentials& credenti
   if (more.kind == "cluster") {
     (void)parse_number(told_setting(*client.value(), "machine.processes"), &more.processes);
   }
+  if (more.processes <= 1) note_differences(credentials, &found.survey.all);
   more.is_standby = !source_line(found.info).empty() || !source_line(found.primary_info).empty();
   more.wall_ms = RealClock().wall_ms();
   found.reach.from_init =
