@@ -13,21 +13,6 @@
 namespace holdfast {
 namespace {
 
-struct StoredShared {
-  SharedState state;
-  std::string store;
-};
-
-Result<StoredShared> find_newest_shared(Disk& disk, std::span<const std::string> stores) {
-  StoredShared newest;
-  for (const std::string& store : stores) {
-    Result<SharedState> state = SharedKeeper::read(disk, store);
-    if (!state.ok()) return state.status();
-    if (state.value().revision > newest.state.revision) newest = {std::move(state.value()), store};
-  }
-  return newest;
-}
-
 SharedState::Entries entries_in(const RespValue& map) {
   SharedState::Entries entries;
   for (size_t i = 0; i + 1 < map.elements.size(); i += 2) {
@@ -133,19 +118,22 @@ std::string login_change(std::string_view before, std::string_view after, bool k
 }  // namespace
 
 Result<SharedState> newest_shared(Disk& disk, std::span<const std::string> stores) {
-  Result<StoredShared> newest = find_newest_shared(disk, stores);
-  if (!newest.ok()) return newest.status();
-  return std::move(newest.value().state);
+  SharedState newest;
+  for (const std::string& store : stores) {
+    Result<SharedState> state = SharedKeeper::read(disk, store);
+    if (!state.ok()) return state.status();
+    if (state.value().revision > newest.revision) newest = std::move(state.value());
+  }
+  return newest;
 }
 
 Status copy_shared(Disk& disk, std::span<const std::string> from, std::span<const std::string> to) {
-  const Result<StoredShared> newest = find_newest_shared(disk, from);
-  if (!newest.ok() || newest.value().state.revision == 0) return newest.status();
+  const Result<SharedState> newest = newest_shared(disk, from);
+  if (!newest.ok() || newest.value().revision == 0) return newest.status();
   const std::string name = "/" + std::string(SharedKeeper::kFileName);
-  const Result<std::string> file = disk.read_file(newest.value().store + name);
-  Status status = file.status();
+  Status status;
   for (const std::string& store : to) {
-    if (status.ok()) status = disk.replace_file(store + name, file.value());
+    if (status.ok()) status = SharedKeeper::write_file(disk, store + name, newest.value().encode());
   }
   return status;
 }

@@ -141,10 +141,11 @@ void Node::make_network() {
   };
   // A single server's users and settings must not replace those of a group that has begun.
   const auto shares_with = [this] { return role_->peering().brings_data() ? nullptr : net(); };
+  const auto is_upgraded = [this] { return server_->hooks().store_format() >= StoreFormat::kOf04; };
   shared_ = std::make_unique<SharedKeeper>(
       reactor_, system_.disk, options_.engine_type == EngineType::kMem ? "" : options_.data_dir,
       SharedKeeper::Hooks{shares_with, adopt, system_.nonce, std::bind_front(&Node::belongs, this),
-                          std::bind_front(&Node::give_keys, this)});
+                          std::bind_front(&Node::give_keys, this), is_upgraded});
 }
 
 // Only the gateway of an older release needs the stored key, and it has that only as a peer or by

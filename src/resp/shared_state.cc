@@ -10,7 +10,7 @@
 namespace holdfast {
 namespace {
 
-constexpr uint8_t kSharedVersion = 1;
+constexpr uint8_t kSharedVersion = 1;  // 2 is taken by kUpdateMark
 
 void put_entries(std::string& out, const SharedState::Entries& entries) {
   put_varint(out, entries.size());

@@ -42,7 +42,8 @@ Status move_stores(Disk& disk, const std::filesystem::path& from, const std::fil
   Status status = disk.make_directory(to);
   for (const std::string& name : names.value()) {
     if (status.ok() && (processes_of_entry(name) != 0 || name == SharedKeeper::kFileName ||
-                        name == Label::kFileName || name == KeptCommits::kFileName)) {
+                        name == SharedKeeper::kUpdatesName || name == Label::kFileName ||
+                        name == KeptCommits::kFileName)) {
       status = move_durably(disk, from / name, to / name);
     }
   }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/assert.h"
 #include "resp/acl/revoked.h"
 #include "resp/facts.h"
 #include "server/commands/arguments.h"
@@ -14,6 +15,7 @@
 #include "server/commands/families.h"
 #include "server/gateways/shared_keeper.h"
 #include "server/server.h"
+#include "store/difference.h"
 
 namespace holdfast {
 namespace {
@@ -76,7 +78,10 @@ bool log_change(CommandContext& c, const SharedState& before, SharedState state)
   if (encoded.size() > SharedState::kMaxBytes) {
     return refuse(c, "ERR shared users and settings would take more than 1 MiB: delete some users");
   }
-  c.emit(Effect::share(encoded));
+  const std::string& logged = c.keyspace().catalog().shared();
+  const bool updates = !logged.empty() && c.shard().engine().info().allows(StoreFormat::kOf04);
+  c.emit(Effect::share(updates ? update_from(logged, encoded) : encoded));
+  HF_ASSERT(c.keyspace().catalog().shared() == encoded);
   return true;
 }
 

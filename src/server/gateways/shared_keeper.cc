@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
@@ -12,14 +14,16 @@
 #include "base/sha.h"
 #include "base/store_format.h"
 #include "resp/notices.h"
+#include "store/difference.h"
 
 namespace holdfast {
 namespace {
 
 constexpr Duration kKeeperTick = 1s;
 
-std::string shared_path(const std::string& directory) {
-  return directory + "/" + std::string(SharedKeeper::kFileName);
+std::string shared_path(const std::string& directory,
+                        std::string_view name = SharedKeeper::kFileName) {
+  return directory + "/" + std::string(name);
 }
 
 }  // namespace
@@ -32,7 +36,19 @@ SharedKeeper::SharedKeeper(Reactor& reactor, Disk& disk, const std::string& dire
 Result<SharedState> SharedKeeper::read(Disk& disk, const std::string& directory) {
   const std::string path = shared_path(directory);
   if (directory.empty() || !disk.exists(path)) return SharedState();
-  return read_file(disk, path);
+  Result<SharedState> whole = read_file(disk, path);
+  const std::string updates_path = shared_path(directory, kUpdatesName);
+  if (!whole.ok() || !disk.exists(updates_path)) return whole;
+  const Result<std::string> updates = disk.read_file(updates_path);
+  if (!updates.ok()) return updates.status();
+  // A crash can leave a torn update, or those of an earlier state. Neither fits.
+  std::string encoded = whole.value().encode();
+  for (Reader in(updates.value()); in.ok() && !in.at_end();) {
+    if (auto updated = with_update(encoded, in.sized_bytes())) encoded = std::move(*updated);
+  }
+  std::optional<SharedState> state = SharedState::decode(encoded);
+  if (!state) return Status::corrupt(updates_path + " is damaged");
+  return std::move(*state);
 }
 
 Result<SharedState> SharedKeeper::read_file(Disk& disk, const std::string& path) {
@@ -70,7 +86,31 @@ void SharedKeeper::load() {
 
 void SharedKeeper::save() {
   if (directory_.empty()) return;
+  constexpr size_t kLargeBytes = 4096;  // An update takes a block of the disk too.
+  const std::string updates = shared_path(directory_, kUpdatesName);
+  update_bytes_.reset();
   saved_ = write_file(disk_, shared_path(directory_), *encoded_);
+  if (!saved_.ok()) return;
+  if (encoded_->size() > kLargeBytes && hooks_.may_write_updates()) {
+    if (disk_.replace_file(updates, std::string_view()).ok()) update_bytes_ = 0;
+  } else if (disk_.exists(updates)) {
+    (void)disk_.remove(updates);  // None of them fits any more.
+  }
+}
+
+// A start applies all updates, so they may take only a part of the state's size.
+void SharedKeeper::save_update(std::string_view before) {
+  constexpr size_t kShareOfUpdates = 4;
+  if (!update_bytes_ || *update_bytes_ > encoded_->size() / kShareOfUpdates) return save();
+  HF_ASSERT(saved_.ok() && !before.empty());
+  std::string record;
+  put_bytes(record, update_from(before, *encoded_));
+  const auto file = disk_.open(shared_path(directory_, kUpdatesName), {});
+  if (!file.ok() || !file.value()->write_at(*update_bytes_, record).ok() ||
+      !file.value()->sync().ok()) {
+    return save();
+  }
+  *update_bytes_ += record.size();
 }
 
 std::string SharedKeeper::new_key() const {
@@ -116,9 +156,9 @@ bool SharedKeeper::take(std::string_view encoded, bool catching_up) {
     log_info("shared users and settings have changed", {{"revision", state->revision}});
   }
   state_ = std::move(*state);
-  encoded_ = std::make_shared<const std::string>(encoded);
+  const Bytes before = std::exchange(encoded_, std::make_shared<const std::string>(encoded));
   changed_at_ = reactor_.clock().mono();
-  save();
+  save_update(before ? *before : std::string_view());
   hooks_.adopt(state_, catching_up);
   if (PeerNet* net = hooks_.net()) {
     for (const NodeId node : net->nodes()) {

@@ -15,6 +15,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ namespace holdfast {
 class SharedKeeper {
  public:
   static constexpr std::string_view kFileName = "shared.state";  // in data.dir
+  // A large state is not written whole for each change. This file beside it has the later updates.
+  static constexpr std::string_view kUpdatesName = "shared.updates";
 
   struct Hooks {
     std::function<PeerNet*()> net;  // returns null while there are no other nodes
@@ -40,6 +43,8 @@ class SharedKeeper {
     // Whether that peer, which is connected, is known to be of this node's deployment.
     std::function<bool(NodeId)> belongs = [](NodeId) { return true; };
     std::function<void()> keys_changed = [] {};
+    // False until the upgrade is finished, because releases before 0.4.0 ignore that file.
+    std::function<bool()> may_write_updates = [] { return false; };
   };
 
   // The references outlive it. `directory` is empty for a process that keeps no files.
@@ -76,6 +81,7 @@ class SharedKeeper {
   void take_key(const std::string& key);
   void tell_key(NodeId node);
   void save();
+  void save_update(std::string_view before);
   void every_second();
 
   Reactor& reactor_;
@@ -86,6 +92,7 @@ class SharedKeeper {
   Bytes encoded_;
   MonoTime changed_at_;
   Status saved_;
+  std::optional<uint64_t> update_bytes_;  // in their file; nothing: the next change is saved whole
   std::vector<std::string> drawn_keys_;
   std::map<NodeId, std::string> held_keys_;  // like held_
   std::map<NodeId, uint64_t> revisions_;     // of peers, over their present connections

@@ -10,6 +10,7 @@
 #include "base/large_block.h"
 #include "base/mutant.h"
 #include "base/store_format.h"
+#include "store/difference.h"
 #include "store/parts/in_parts.h"
 #include "store/rdb/rdb_types.h"
 #include "store/types/hyperloglog.h"
@@ -289,8 +290,12 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
         if (const auto slots = emptied_slots(effect, db)) keyspace.empty_slots(db, *slots, seq);
       }
       return false;
-    case EffectType::kShare:
-      keyspace.catalog().set_shared(effect.value, seq);
+    case EffectType::kShare:  // An update does not fit if a checkpoint or a move has brought more.
+      if (!effect.value.starts_with(kUpdateMark)) {
+        keyspace.catalog().set_shared(effect.value, seq);
+      } else if (const auto state = with_update(keyspace.catalog().shared(), effect.value)) {
+        keyspace.catalog().set_shared(*state, seq);
+      }
       return false;
     case EffectType::kFeeds: {
       Feeds feeds;

@@ -46,9 +46,9 @@ struct Effect {
   // it; of kCountDistinct, or an effect that edits a collection: its operands; kPutLibrary: a
   // library_image; kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode();
   // kHold: Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
-  // SharedState::encode(); kPutIndex: a library_image of its name and definition; kEraseIndex: its
-  // name; kPutTransaction: a library_image of its attempt and record; kEraseTransaction: its
-  // attempt; kRename: the old key.
+  // SharedState::encode(), or an update of it; kPutIndex: a library_image of its name and
+  // definition; kEraseIndex: its name; kPutTransaction: a library_image of its attempt and record;
+  // kEraseTransaction: its attempt; kRename: the old key.
   std::string_view value;
 
   static Effect put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire) {
