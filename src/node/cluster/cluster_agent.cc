@@ -547,6 +547,11 @@ bool ClusterAgent::publish(const Published& message) {
 bool ClusterAgent::send_step(NodeId to, ShardId shard, std::string step) {
   if (peers_ == nullptr || to == self_.node) return false;
   const TransactionStep body{std::make_shared<const std::string>(std::move(step))};
+  // A decision has to leave before the reply that its commit releases. Otherwise a home that is
+  // lost for good in between takes the acknowledged writes of other shards with it.
+  reactor_.run_after_events(lifetime_.guard([this] {
+    if (peers_ != nullptr) peers_->flush();
+  }));
   return peers_->send({shard, 0, self_, {to, 0}, body}) == SendResult::kQueued;
 }
 
