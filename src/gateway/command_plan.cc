@@ -31,6 +31,12 @@ constexpr CommandPlan all(Merge merge, bool writes) {
 constexpr CommandPlan every_slot(Merge merge, bool writes) {
   return with(all(merge, writes), &CommandPlan::every_slot);
 }
+// Replicas answer reads, so they have a part of what is counted or logged.
+constexpr CommandPlan every_copy(Merge merge, CommandPlan::Handler here = nullptr) {
+  CommandPlan plan = with(all(merge, false), &CommandPlan::every_copy);
+  plan.here = here;
+  return plan;
+}
 constexpr CommandPlan once(CommandPlan plan) {
   plan.repeatable = false;
   return plan;
@@ -117,17 +123,17 @@ constexpr PlanRow kRows[] = {
     {"memory|doctor", all(Merge::kTexts, false)},
     {"memory|malloc-stats", all(Merge::kTexts, false)},
     {"memory|purge", all(Merge::kOk, false)},
-    {"slowlog|get", all(Merge::kConcat, false)},
+    {"slowlog|get", every_copy(Merge::kConcat, newest_entries)},
     {"slowlog|traces", all(Merge::kConcat, false)},
-    {"slowlog|len", all(Merge::kSum, false)},
-    {"slowlog|reset", all(Merge::kOk, false)},
-    {"commandlog|get", all(Merge::kConcat, false)},
-    {"commandlog|len", all(Merge::kSum, false)},
-    {"commandlog|reset", all(Merge::kOk, false)},
-    {"hotkeys|start", once(all(Merge::kOk, false))},
-    {"hotkeys|stop", all(Merge::kRandom, false)},
-    {"hotkeys|reset", all(Merge::kOk, false)},
-    {"hotkeys|get", all(Merge::kConcat, false)},
+    {"slowlog|len", every_copy(Merge::kSum)},
+    {"slowlog|reset", every_copy(Merge::kOk)},
+    {"commandlog|get", every_copy(Merge::kConcat, newest_entries)},
+    {"commandlog|len", every_copy(Merge::kSum)},
+    {"commandlog|reset", every_copy(Merge::kOk)},
+    {"hotkeys|start", once(every_copy(Merge::kOk))},
+    {"hotkeys|stop", every_copy(Merge::kRandom)},
+    {"hotkeys|reset", every_copy(Merge::kOk)},
+    {"hotkeys|get", every_copy(Merge::kConcat)},
     {"cluster|slot-stats", all(Merge::kConcat, false)},
     {"latency|latest", all(Merge::kConcat, false)},
     {"latency|history", all(Merge::kConcat, false)},
@@ -211,7 +217,7 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   if (plan.route == CommandRoute::kHere && plan.every_slot) return kOnIndexOfPrimary;
   if (plan.urgent) plan.in_multi = true;
   if (plan.here == send_batch) plan.here = nullptr;
-  const bool merged = plan.merge != Merge::kNone && !plan.waits;
+  const bool merged = plan.merge != Merge::kNone && !plan.waits && !plan.every_copy;
   return merged || (plan.route == CommandRoute::kHere && is_one_of(command, {"wal", "volume"}))
              ? unmerged(plan)
              : plan;

@@ -92,6 +92,7 @@ struct CommandPlan {
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // a node can run it in a transaction; otherwise it runs after it
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
+  bool every_copy = false;  // kAll: replicas are asked too, and left out if they do not answer
   bool repeatable = false;  // kAll: all primaries may be asked again if they change meanwhile
   Trait trait = Trait::kNone;
   ScriptUse script = ScriptUse::kNone;

@@ -87,11 +87,11 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       password_(options.resp_password) {
   nodes_.context.access = &front_.access();
   nodes_.context.nonce = drawn_;
-  nodes_.context.on_relief = [this](const std::vector<uint64_t>& clients) {
+  nodes_.context.on_relief = lifetime_.guard([this](const std::vector<uint64_t>& clients) {
     for (const uint64_t id : clients) {
       if (GatewaySession* found = session(id)) found->delivery.relieve();
     }
-  };
+  });
   reactor.add_turn_end(lifetime_.guard([this] { turn_end(); }));
   if (hooks_.whole_server != nullptr) whole_server_ = *hooks_.whole_server;
   clients().memory().measure_with(hooks_.memory_used, hooks_.process.usable_memory_bytes);
@@ -117,7 +117,14 @@ Nodes::Hooks Gateway::node_hooks() {
                 release_held();
                 if (!retrying_.empty()) retry_soon(true);
               },
-          .on_doubt = [this] { post([this] { others_.probe(); }); },
+          .on_doubt =
+              [this] {
+                if (std::exchange(probe_posted_, true)) return;
+                post([this] {
+                  probe_posted_ = false;
+                  others_.probe();
+                });
+              },
           .process_usage = hooks_.process_usage};
 }
 

@@ -125,6 +125,7 @@ class Gateway {
   // No command has to wait for a map or for the users.
   bool is_ready() const { return is_ready_ && busy_node == nullptr; }
   const BusyNode* busy_node = nullptr;      // only within serve_while_busy()
+  ServerStats* node_stats = nullptr;        // of the node around this gateway, while there is one
   bool has_own_settings = false;            // that CONFIG SET has changed
   int highest_database = 0;                 // that a node has let the gateway's own user select
   std::shared_ptr<JointReads> joint_reads;  // null before the first
@@ -195,7 +196,7 @@ class Gateway {
   bool is_ready_ = false, is_stopping_ = false;
   std::vector<uint64_t> retrying_, held_;  // clients
   std::set<uint64_t> subscribing_;
-  bool retry_timer_set_ = false;
+  bool retry_timer_set_ = false, probe_posted_ = false;
   bool retry_posted_ = false, retries_all_ = false;
   Lifetime lifetime_;
 };

@@ -139,6 +139,8 @@ constexpr std::string_view kOfGateways[] = {"evicted_clients",
                                             "total_net_output_bytes",
                                             "rejected_connections",
                                             "total_error_replies",
+                                            "keyspace_hits",
+                                            "keyspace_misses",
                                             "acl_access_denied_auth",
                                             "acl_access_denied_cmd",
                                             "acl_access_denied_key",
@@ -207,8 +209,6 @@ void gateway_section(const GatewayFigures& own, const GatewayStats& stats, Metri
             "MOVED replies from nodes.");
   t.counter("gateway_asked", "holdfast_gateway_asked_total", stats.asked,
             "ASK replies from nodes.");
-  t.counter("gateway_sent_apart", "holdfast_gateway_sent_apart_total", stats.sent_apart,
-            "Commands sent again on another connection, because they had to wait at their node.");
   t.counter("gateway_joint_reads", "holdfast_gateway_joint_reads_total", stats.joint_reads,
             "Reads over several shards that went together with those of other clients.");
   t.counter("gateway_sent_to_primary", "holdfast_gateway_sent_to_primary_total",
@@ -304,9 +304,10 @@ void Gateway::add_own_section(MetricSheet& t, size_t answering) {
   for (const GatewayNode* node : nodes_.topology.primaries()) {
     NodeLinks& links =
         own.nodes.emplace_back(NodeLinks{nodes_.context.current_address(node->address)});
+    links.connections = nodes_.context.link_to(node->address).is_open() ? 1 : 0;
     for (const Backend* backend : nodes_.context.backends) {
       if (backend->address() != node->address || !backend->connected()) continue;
-      ++links.connections;
+      links.connections += backend->is_stream() ? 0 : 1;
       links.unanswered += backend->unanswered();
       links.unanswered_bytes += backend->unanswered_bytes();
     }
@@ -370,7 +371,6 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const GatewaySession& session : sessions()) {
       counts.add(session);
       counts.blocked += session.is_blocked() ? 1 : 0;
-      counts.listening += session.subscribed() ? 1 : 0;
       counts.tracking += session.tracking != nullptr ? 1 : 0;
     }
     clients_section(counts, t);
@@ -389,6 +389,13 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const auto& [name, value] : totals.persistence) t.line(name, value);
   }
   if (t.section("Stats")) {
+    // Only primaries are asked for their figures, so a replica's reads count at its gateway.
+    const bool is_replica =
+        node_stats != nullptr &&
+        std::ranges::count(topology().primaries(), options_.cluster_node, &GatewayNode::id) == 0 &&
+        !context().is_in_single_server();
+    front_.stats().keyspace_hits = is_replica ? node_stats->keyspace_hits : 0;
+    front_.stats().keyspace_misses = is_replica ? node_stats->keyspace_misses : 0;
     stats_section(front_.stats(),
                   {.clients = clients().stats, .errors = front_.stats().calls.error_replies()}, t);
   }

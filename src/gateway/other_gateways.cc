@@ -92,6 +92,8 @@ void OtherGateways::on_push(std::string_view frame) {
     if (state) hooks_.on_shared(*state, late);
   } else if (kind.text == "message" && cursor.next(&word) && cursor.next(&message)) {
     on_message(leading_number(word.text), message.text);
+  } else if (kind.text == "monitored" && cursor.next(&word)) {
+    hub_is_monitored_ = word.text == "1";
   } else if (kind.text == "logins" && cursor.next(&word) && cursor.next(&message)) {
     send(GatewayHub::kHub, std::string(word.text) + " " + hooks_.report_logins(message.text));
   }

@@ -50,6 +50,7 @@ class OtherGateways {
   bool settled() const { return settled_; }
   // False if a question would certainly get no answers.
   bool may_exist() const;
+  bool hub_is_monitored() const { return state_ == State::kJoined && hub_is_monitored_; }
   uint64_t number() const { return number_; }
   const std::set<uint64_t>& members() const { return members_; }  // as the hub last said
   // This gateway's host on its way to the hub; empty if it is not known.
@@ -88,6 +89,7 @@ class OtherGateways {
   const uint64_t number_;
   const Hooks hooks_;
   State state_ = State::kAlone;
+  bool hub_is_monitored_ = false;
   bool settled_ = false;
   bool joins_again_ = false;  // the hub has refused for a reason that passes, such as LOADING
   MonoTime joined_at_;

@@ -43,7 +43,7 @@ std::unique_ptr<Backend> link_to(Nodes& nodes, const Sentinel::Peer& peer,
                                  std::function<void()> on_ready = {}) {
   BackendOptions options;
   options.on_ready = std::move(on_ready);
-  options.quiet = options.optional = options.may_be_silent = true;
+  options.quiet = options.optional = options.may_be_silent = options.own_socket = true;
   return std::make_unique<Backend>(nodes.context, peer.address.to_string(), options);
 }
 

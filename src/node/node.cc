@@ -33,6 +33,7 @@ Node::Node(NodeSystem system, Options& options)
       role_(make_role()) {}
 
 Node::~Node() {
+  if (system_.gateway != nullptr) system_.gateway->node_stats = nullptr;
   if (!in_order_) return;
   if (commits_ != nullptr) commits_->close();
   engine_->close();  // no sooner: what is under way goes on asking it until now
@@ -327,7 +328,7 @@ Status Node::make_server() {
     hooks.volumes = &devices->volumes();
   }
   if (Gateway* gateway = system_.gateway) {
-    hooks.gateway_clients = &gateway->clients();
+    hooks.gateway = &gateway->front();
     hooks.while_busy = [this, gateway] {
       gateway->serve_while_busy(std::bind_front(&ScriptRun::answer, server_->scripting().running));
     };
@@ -369,7 +370,7 @@ std::unique_ptr<Conn> Node::connect_own_gateway(const std::string& address) {
   if (!own) return nullptr;
   auto [dials, accepts] =
       connect_in_memory(system_.gateway->context().reactor, Address::unix_socket("gateway"));
-  clients.adopt(std::move(accepts));
+  clients.adopt(std::move(accepts)).has_secret = true;
   return std::move(dials);
 }
 
@@ -386,6 +387,7 @@ Status Node::open_gateway() {
         if (!role_->is_single()) return role_->peering().client_address(options_.cluster_node);
         return server_->addresses().empty() ? address : server_->addresses()[0].to_string();
       };
+  system_.gateway->node_stats = &server_->stats();
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   return system_.gateway->listen(with_only_port(options_, options_.gateway_port));

@@ -445,9 +445,7 @@ const OptionSpec kTable[] = {
      "gateway.port uses resp.password instead, unless gateway.user is set. Make the configuration "
      "file readable only by its owner."},
     {integer(&O::gateway_connections, 1, 64), "gateway.connections", "", "connections", kAtStart,
-     "How many connections a gateway opens to each node, for each user, database and protocol "
-     "version. Its clients share them. Reads have as many again, so that they do not wait for "
-     "other clients' writes."},
+     "Has no effect: a gateway has one link to each node."},
     {integer(&O::gateway_retry_ms, 0, 3600000), "gateway.retry_ms", "", "ms", kRuntime,
      "How long a gateway retries a command that no node has run. While a primary is being "
      "replaced, clients wait up to this long, and then get an error."},
@@ -464,8 +462,8 @@ const OptionSpec kTable[] = {
      "yes: a cluster's gateway appears as a plain server, so that clients which look for a cluster "
      "stay with it. no: INFO and CLUSTER describe the nodes."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
-     "When more than this, or more than 50,000 commands, wait on one connection to a node, the "
-     "gateway stops reading from the clients that use it. Each may still send one short command."},
+     "When requests of more than this size wait for one node, the gateway stops reading from the "
+     "clients that have more for it. Each may still send one short command."},
 
     {port(&O::sentinel_port), "sentinel.port", "", "", kAtStart,
      "A port at which a gateway is a Redis Sentinel and nothing else; 26379 is usual. 0: none."},

@@ -81,7 +81,7 @@ void audit_request(const FrontClient& client, std::span<const std::string_view> 
   if (only_asks(args)) return;
   log_info("change requested", {{"command", audit_text(args)},
                                 {"user", client.facts().user},
-                                {"address", client.conn().peer().to_string()},
+                                {"address", client.address().to_string()},
                                 {"name", client.settings.name},
                                 {"db", client.settings.db}});
 }
@@ -91,7 +91,7 @@ void audit_failure(const FrontClient& client, std::span<const std::string_view> 
   if (only_asks(args)) return;
   log_info("change failed", {{"command", audit_text(args)},
                              {"user", client.facts().user},
-                             {"address", client.conn().peer().to_string()},
+                             {"address", client.address().to_string()},
                              {"error", code}});
 }
 

@@ -24,9 +24,9 @@ std::string quoted(std::string_view text) { return "'" + std::string(text.substr
 using TextOf = std::string (*)(const ClientFacts&);
 TextOf compared_text(std::string_view filter) {
   constexpr std::pair<std::string_view, TextOf> kTexts[] = {
-      {"addr", [](const ClientFacts& c) { return c.conn->peer().to_string(); }},
+      {"addr", [](const ClientFacts& c) { return c.address->to_string(); }},
       {"laddr", [](const ClientFacts& c) { return c.conn->local().to_string(); }},
-      {"ip", [](const ClientFacts& c) { return c.conn->peer().host; }},
+      {"ip", [](const ClientFacts& c) { return c.address->host; }},
       {"user", [](const ClientFacts& c) { return std::string(c.user); }},
       {"name", [](const ClientFacts& c) { return std::string(c.name); }},
       {"lib-name", [](const ClientFacts& c) { return std::string(c.library_name); }},
@@ -181,7 +181,7 @@ int64_t ClientChoice::close() const {
   int64_t closed = 0;
   for (const auto& [id, client] : clients_.all()) {
     if (!has(*client, client->facts())) continue;
-    ++closed;
+    closed += client->origin == nullptr ? 1 : 0;  // A gateway's client outlives its stream.
     if (client.get() == me_) {
       client->close_after_reply();
     } else {

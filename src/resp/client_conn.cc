@@ -62,7 +62,6 @@ void ClientConn::count_memory() {
   } else if (output.allocated_bytes() >= ClientMemory::kBehindBytes && !closing_ &&
              client_class() == ClientClass::kNormal && !sends_first_) {
     now.unread = output.allocated_bytes();
-    if (carries_others()) now.passed = now.shared;
   }
   clients_.memory().count(&counted_, now);
 }
@@ -70,7 +69,7 @@ void ClientConn::count_memory() {
 void ClientConn::evict(std::string_view reason) {
   ++clients_.stats.evicted;
   log_warning("client closed: " + std::string(reason),
-              {{"client", id_}, {"address", conn_->peer().to_string()}, {"bytes", counted_.all}});
+              {{"client", id_}, {"address", address().to_string()}, {"bytes", counted_.all}});
   close_now(reason);
   count_memory();
 }
@@ -235,7 +234,7 @@ bool ClientConn::query_buffer_over_limit(size_t added) {
   if (bytes <= query_buffer_limit()) return false;
   ++clients_.stats.query_buffer_closed;
   log_warning("client closed: its query buffer is over resp.query_buffer_bytes",
-              {{"client", id_}, {"address", conn_->peer().to_string()}});
+              {{"client", id_}, {"address", address().to_string()}});
   close_now("query buffer limit");
   return true;
 }
@@ -365,7 +364,7 @@ void ClientConn::check_piled_up(uint64_t bytes, uint64_t pushed) {
   if (closing_ || limit.hard_bytes == 0 || bytes <= limit.hard_bytes) return;
   ++clients_.stats.output_buffer_closed;
   log_warning("client closed: it does not read its replies",
-              {{"client", id_}, {"address", conn_->peer().to_string()}, {"unsent_bytes", bytes}});
+              {{"client", id_}, {"address", address().to_string()}, {"unsent_bytes", bytes}});
   output.clear();
   close_now("output limit");
 }

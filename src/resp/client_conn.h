@@ -61,7 +61,13 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   bool follows_redirects = false;             // CLIENT CAPA
   bool paused = false;                        // its next request waits for the end of CLIENT PAUSE
   bool listens_everywhere = false;            // GATEWAY LISTEN: other nodes tell it themselves
+  bool is_stream = false;                     // It comes over a gateway's link.
+  bool has_secret = false;          // It has cluster.secret, or is this process's gateway.
+  std::unique_ptr<Address> origin;  // of the gateway's client for which it stands
   const Command* last_command = nullptr;
+
+  // For showing to people. Rights follow from conn() as well.
+  const Address& address() const { return origin != nullptr ? *origin : conn_->peer(); }
 
   int64_t created_ms() const { return created_ms_; }
   // When it last sent a request or took some of a reply.
@@ -87,13 +93,22 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   int64_t silent_ms(int64_t now_ms) final;
   bool may_be_evicted() const final { return !settings.no_evict; }
   void evict(std::string_view reason) final;
-  void end_wait() final;
+  void end_wait() override;
   bool is_awaited() const final { return may_run() && !resume_pending_; }
 
   // --- closing ---
   bool closing() const { return closing_ || close_after_reply_; }
   // Sends what is in the output, then closes. Further input is dropped.
   void close_after_reply();
+  // The same, but the connection stays open, and becomes a gateway's link.
+  void become_link() {
+    becomes_link_ = true;
+    close_after_reply();
+  }
+  // For Clients, when it frees the client; null unless it has become a link.
+  std::unique_ptr<Conn> take_link() {
+    return becomes_link_ && sent_all() ? std::move(conn_) : nullptr;
+  }
   // At the end of this turn, output dropped.
   virtual void close_now(std::string_view reason);
   // For a client whose wait is about to end. It may have closed the connection although no read has
@@ -162,6 +177,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   bool input_ended() const { return input_ended_; }
   // While this is true, no request may run.
   bool waits_for_readers() const { return waits_for_ != Readers::kNone; }
+  bool waits_for_itself() const { return waits_for_ == Readers::kItself; }
   // After a command that has left it behind with reading.
   void wait_for_itself();
   // After a command that has published, while ClientMemory::slows_publishers().
@@ -218,6 +234,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   bool input_ended_ = false;  // the client sends no more
   bool closing_ = false;
   bool close_after_reply_ = false;
+  bool becomes_link_ = false;
   bool write_wanted_ = false;
   bool flush_pending_ = false;
   bool resume_pending_ = false;

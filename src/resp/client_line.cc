@@ -41,7 +41,7 @@ std::string client_line(const ClientFacts& client, int64_t now_ms) {
   };
   Line line;
   line.number("id", client.id)
-      .text("addr", client.conn->peer().to_string())
+      .text("addr", client.address->to_string())
       .text("laddr", client.conn->local().to_string())
       .number("fd", client.conn->fd())
       .text("name", client.name)

@@ -16,6 +16,7 @@ namespace holdfast {
 struct ClientFacts {
   uint64_t id = 0;
   const Conn* conn = nullptr;
+  const Address* address = nullptr;
   const Output* output = nullptr;
   ClientClass type = ClientClass::kNormal;
   std::string flags;

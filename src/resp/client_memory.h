@@ -49,7 +49,6 @@ class ClientMemory {
     uint64_t flood = 0;   // if the client is flooded: all that is not shared
     uint64_t apart = 0;   // the same, if its class has its own limit
     uint64_t unread = 0;  // its replies, if it is behind with them and could read them
-    uint64_t passed = 0;  // of those, at a gateway link: the shared ones, which it is going to copy
   };
   class Client {
    public:
@@ -57,7 +56,7 @@ class ClientMemory {
     virtual uint64_t counted_memory() const = 0;
     virtual bool flooded() const = 0;
     virtual ClientClass client_class() const = 0;
-    // The client is a gateway or a source, whose requests are those of many clients.
+    // The client is a source, whose requests are those of many clients.
     virtual bool carries_others() const { return false; }
     // For how long the client has not read any of the replies that wait for it.
     virtual int64_t silent_ms(int64_t now_ms) = 0;
@@ -93,7 +92,6 @@ class ClientMemory {
     sum_.all += now.all - counted->all;
     sum_.shared += now.shared - counted->shared;
     sum_.flood += now.flood - counted->flood;
-    sum_.passed += now.passed - counted->passed;
     sum_.apart += now.apart - counted->apart;
     largest_ = std::max(largest_, now.all - now.shared - now.flood - now.apart);
     if (now.unread != counted->unread) unread_->change(counted->unread, now.unread);
@@ -113,11 +111,10 @@ class ClientMemory {
   // A node and its gateway count their unread replies together. REQUIRES: there is no client yet.
   void share_replies_with(const ClientMemory& other) { unread_ = other.unread_; }
   const UnreadReplies& unread() const { return *unread_; }
-  bool has_late_readers() const { return unread_->bytes() > limit(); }
   // Replies may share their bytes with the data, so the whole process has to be over its share too.
   bool lacks_room_for_replies() const {
     return unread_->is_full() && !strict() && used_ &&
-           used_() + sum_.passed > options_.memory_limit_or_default() + limit();
+           used_() > options_.memory_limit_or_default() + limit();
   }
   // To be called once a turn. `awaited`: a request waits for that room.
   void look_at_replies(bool awaited) {

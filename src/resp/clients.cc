@@ -35,6 +35,8 @@ void Clients::clear() {
   further_.clear();
   gathered_.clear();
   all_.clear();
+  streams_ = unproven_streams_ = 0;
+  for (const auto& link : std::exchange(links_, {})) link->close();
 }
 
 Status Clients::listen(const Options& where) {
@@ -55,6 +57,7 @@ Status Clients::listen_also(const Options& where) {
 void Clients::accept_waiting() {
   listening_.accept_waiting();
   for (Listening& each : further_) each.accept_waiting();
+  for (const auto& link : links_) link->receive();
 }
 
 // "Any port" stays the one that it was.
@@ -84,9 +87,7 @@ void Clients::refuse(Conn& conn, std::string_view error) {
 
 void Clients::accept(std::unique_ptr<Conn> conn) {
   ++stats.connections_received;
-  if (all_.size() >= options_.resp_max_clients) {
-    return refuse(*conn, "ERR max number of clients reached");
-  }
+  if (is_full()) return refuse(*conn, "ERR max number of clients reached");
   if (options_.resp_protected_mode && owner_.open_to_all() && !conn->peer().is_loopback()) {
     return refuse(*conn, "DENIED This " + std::string(owner_.name) +
                              " runs in protected mode: without a password only clients on the same "
@@ -95,6 +96,28 @@ void Clients::accept(std::unique_ptr<Conn> conn) {
   }
   if (!conn->peer().is_unix()) conn->set_keepalive(options_.resp_keepalive_s);
   adopt(std::move(conn));
+}
+
+// The link sends the reply to GATEWAY LINK, so no frame can come before it reads.
+void Clients::add_link(std::unique_ptr<Conn> conn, bool has_secret) {
+  const auto on_open = [this, has_secret](std::unique_ptr<Conn> stream) {
+    accept_stream(std::move(stream), has_secret);
+  };
+  links_.push_back(std::make_shared<Multiplexer>(reactor_, std::move(conn), on_open, "+OK\r\n"));
+}
+
+// Gateways bound their own clients, but without the secret anybody may pose as one.
+void Clients::accept_stream(std::unique_ptr<Conn> stream, bool has_secret) {
+  constexpr uint64_t kStreamsPerClient = 16;
+  if (stopping_) return;
+  if (!has_secret && unproven_streams_ >= kStreamsPerClient * options_.resp_max_clients) {
+    return refuse(*stream, "ERR max number of clients reached");
+  }
+  ++streams_;
+  unproven_streams_ += has_secret ? 0 : 1;
+  ClientConn& client = adopt(std::move(stream));
+  client.is_stream = true;
+  client.has_secret = has_secret;
 }
 
 ClientConn& Clients::adopt(std::unique_ptr<Conn> conn) {
@@ -149,9 +172,13 @@ void Clients::free_closed(const std::function<void(ClientConn&)>& before) {
   for (size_t i = 0; i < to_free.size(); ++i) {
     ClientConn& client = *to_free[i];
     before(client);
+    streams_ -= client.is_stream ? 1 : 0;
+    unproven_streams_ -= client.is_stream && !client.has_secret ? 1 : 0;
+    if (auto link = client.take_link()) add_link(std::move(link), client.has_secret);
     all_.erase(client.id());
   }
   to_free.clear();
+  std::erase_if(links_, [](const auto& link) { return link->closed(); });
 }
 
 }  // namespace holdfast

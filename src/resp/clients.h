@@ -1,6 +1,9 @@
 // Clients: those of one server or gateway: where they come in and who may, what they share, and who
 // of them is resumed, written or freed next.
 //
+// A gateway comes as a client, and then makes its connection a *link*. Each stream of that is a
+// client again, but only the link counts towards resp.max_clients.
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -15,6 +18,7 @@
 
 #include "base/lifetime.h"
 #include "base/metrics.h"
+#include "base/net/multiplexer.h"
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "base/seldom.h"
@@ -78,7 +82,7 @@ class Clients {
     next_id_ = first;
     id_step_ = step;
   }
-  // Accepts who waits, now and not in the next turn.
+  // Accepts who waits, and reads the links, now and not in the next turn.
   void accept_waiting();
   // One that did not come by itself.
   ClientConn& adopt(std::unique_ptr<Conn> conn);
@@ -96,6 +100,10 @@ class Clients {
         all_, [](const auto& entry) -> Client& { return static_cast<Client&>(*entry.second); });
   }
   ClientConn* find(uint64_t id) const;  // null: it is gone
+  bool is_full() const {
+    return all_.size() - streams_ + links_.size() >= options_.resp_max_clients;
+  }
+  const std::vector<std::shared_ptr<Multiplexer>>& links() const { return links_; }
 
   ClientMemory& memory() { return memory_; }
   const ClientMemory& memory() const { return memory_; }
@@ -129,6 +137,8 @@ class Clients {
 
  private:
   void accept(std::unique_ptr<Conn> conn);
+  void add_link(std::unique_ptr<Conn> conn, bool has_secret);
+  void accept_stream(std::unique_ptr<Conn> stream, bool has_secret);
   void refuse(Conn& conn, std::string_view error);
   void resume_all();
 
@@ -142,6 +152,9 @@ class Clients {
   Intake intake_{reactor_.clock(), options_};
   ClientMemory memory_{reactor_, options_};
   std::map<uint64_t, std::unique_ptr<ClientConn>> all_;
+  std::vector<std::shared_ptr<Multiplexer>> links_;
+  size_t streams_ = 0;           // among all_
+  size_t unproven_streams_ = 0;  // of those, on links without the secret
   std::vector<uint64_t> to_resume_;
   std::deque<ClientConn*> gathered_;  // empty at the end of a turn, when clients are freed
   bool gathers_ = false;

@@ -42,9 +42,14 @@ void Front::reset_stats() {
   clients_.stats = {};
 }
 
+size_t Front::applications() const {
+  return static_cast<size_t>(
+      std::ranges::count(clients_.all_as<FrontClient>(), false, &FrontClient::is_gateway));
+}
+
 ClientName Front::client_name(uint64_t id) const {
   if (const ClientConn* found = clients_.find(id)) {
-    return {found->conn().peer().to_string(), found->settings.name};
+    return {found->address().to_string(), found->settings.name};
   }
   const auto gone = std::find_if(gone_.begin(), gone_.end(),
                                  [id](const auto& client) { return client.first == id; });
@@ -175,7 +180,7 @@ bool Front::pauses(FrontClient& client, const Command& command,
                    std::span<const std::string_view> args, bool writes) const {
   if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|") ||
       command.full_name.starts_with("gateway|") || command.full_name == "hello" ||
-      command.full_name == "auth")
+      command.full_name == "auth" || client.is_greeting(command))
     return false;
   if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
   client.paused =
@@ -245,6 +250,7 @@ void Front::flush() {
     note_if_held(to_flush[i]);
   }
   to_flush.clear();
+  for (const auto& link : clients_.links()) link->flush();
 }
 
 void Front::free_closed() {
@@ -263,6 +269,7 @@ void Front::free_closed() {
 }
 
 bool Front::drained() const {
+  if (!std::ranges::all_of(clients_.links(), &Multiplexer::sent_all)) return false;
   return std::ranges::all_of(clients_.all(), [](const auto& entry) {
     // A traced reply is made when it may leave.
     return entry.second->sent_all() && !entry.second->output.held();
@@ -316,7 +323,7 @@ void Front::show_to_monitors(const Call& call, int db, bool in_script) {
   char head[64];
   std::snprintf(head, sizeof head, "%lld.%06lld [%d ", static_cast<long long>(now_us / 1000000),
                 static_cast<long long>(now_us % 1000000), db);
-  std::string line = head + (in_script ? "lua" : call.client.conn().peer().to_string()) + "]";
+  std::string line = head + (in_script ? "lua" : call.client.address().to_string()) + "]";
   for (const std::string_view arg : redact(call.args)) {
     line.push_back(' ');
     append_quoted(arg, &line);

@@ -59,6 +59,8 @@ class Front {
   ServerStats& stats() { return stats_; }
   const ServerStats& stats() const { return stats_; }
   void reset_stats();
+  // How many clients there are, without the connections of gateways.
+  size_t applications() const;
   // Also of a client that left recently; empty if it is not known.
   ClientName client_name(uint64_t id) const;
   void apply_setting(std::string_view name);  // after CONFIG SET

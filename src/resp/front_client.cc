@@ -18,7 +18,7 @@ ClientFacts FrontClient::common_facts(bool blocked, bool spoiled) const {
                                              {tracks && tracking->redirect_broken, 'R'},
                                              {tracks && tracking->broadcast, 'B'},
                                              {closing(), 'c'},
-                                             {conn().peer().is_unix(), 'U'},
+                                             {address().is_unix(), 'U'},
                                              {settings.no_evict, 'e'},
                                              {settings.reads_backups, 'r'},
                                              {settings.no_touch, 'T'}};
@@ -28,6 +28,7 @@ ClientFacts FrontClient::common_facts(bool blocked, bool spoiled) const {
   }
   return {.id = id(),
           .conn = &conn(),
+          .address = &address(),
           .output = &output,
           .type = client_class(),
           .flags = flags.empty() ? "N" : flags,

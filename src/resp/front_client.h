@@ -19,9 +19,17 @@ class AclUser;
 class Call;
 class Front;
 
-// The name that a gateway gives its connections. The node then knows that many clients may share
-// one, and that their scripts mean the whole cluster by FLUSHALL, KEYS and the like.
+// The name that a gateway gives its connections, and by which it logs in as itself.
 constexpr std::string_view kGatewayName = "holdfast-gateway";
+
+// A gateway answers such a command itself, so it is the one to count it and to show it to MONITOR.
+// What it sends to a node of this kind is its own business.
+inline bool is_of_front(const Command& command) {
+  const CommandSpec& spec = command.spec;
+  return (spec.categories & kCatConnection) != 0 || command.has(kWhileSubscribed) ||
+         (spec.handler.on_client != nullptr && (spec.categories & kCatTransaction) == 0) ||
+         spec.name == "info" || command.full_name.starts_with("gateway|");
+}
 
 // CLIENT TRACKING's options of one session.
 struct ClientTracking {
@@ -88,6 +96,13 @@ class FrontClient : public ClientConn {
   virtual bool can_redirect_to(uint64_t other) const { return clients().find(other) != nullptr; }
   // The database in which a command would run that is sent or queued now.
   virtual int next_database() const = 0;
+  // The client is a gateway, or says so. It may then use all databases of a cluster, and its
+  // scripts mean the whole cluster by FLUSHALL, KEYS and the like.
+  bool is_gateway() const { return is_stream || settings.name == kGatewayName; }
+  // The command sets up a new stream, so nothing may keep it waiting.
+  bool is_greeting(const Command& command) const {
+    return is_stream && origin == nullptr && command.full_name == "select";
+  }
   // Whether a SELECT is a gateway's own, which may name a database that the user has no right to.
   virtual bool follows_its_client() const { return false; }
   // Whether HELLO is answered without a login.

@@ -35,9 +35,9 @@ std::optional<Problem> largest_clients(std::initializer_list<const Clients*> all
   std::string text = fmt::format("requests and unread replies take {} MB beside the data{}",
                                  sum >> 20, holds_back ? ", so large replies wait" : "");
   for (size_t i = 0; i < std::min(kNamed, large.size()); ++i) {
-    text += fmt::format("{} {} has {:.1f} MB ({})", i == 0 ? ":" : ",",
-                        large[i].conn->peer().to_string(), double(large[i].memory) / (1 << 20),
-                        large[i].command);
+    text +=
+        fmt::format("{} {} has {:.1f} MB ({})", i == 0 ? ":" : ",", large[i].address->to_string(),
+                    double(large[i].memory) / (1 << 20), large[i].command);
   }
   return Problem{"client-memory", std::move(text)};
 }

@@ -34,7 +34,7 @@ bool was_counted(const CommandContext& context) {
 [[gnu::cold]] void add_to_log(const CommandContext& context, CommandLog& log, int64_t amount,
                               int64_t threshold, uint64_t max_len) {
   log.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
-             context.client.conn().peer().to_string(), context.client.settings.name);
+             context.client.address().to_string(), context.client.settings.name);
 }
 
 }  // namespace
@@ -134,6 +134,7 @@ void Executor::run(CommandContext& context, MonoTime* clock_now) {
   }
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
   *clock_now = clock_.mono();
+  if (client.is_stream && context.outer() == nullptr && is_of_front(command)) return;
   if (!context.waits() && !was_counted(context)) {
     const Duration took = *clock_now - start_time;
     record_call(context, {start, errors_before}, took);

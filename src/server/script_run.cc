@@ -81,7 +81,7 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
 }
 
 bool ScriptRun::may_use_all_keys(const FrontClient& client, const Shards& shards) {
-  if (client.settings.name != kGatewayName) return true;
+  if (!client.is_gateway()) return true;
   constexpr uint32_t kStride =
       6151;  // It is odd, so it visits every slot, and soon leaves a range.
   for (uint32_t i = 0; i < kSlotCount; ++i) {

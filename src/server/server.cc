@@ -47,8 +47,8 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
   front_.clients().memory().measure_with(hooks_.memory_used, hooks_.process.usable_memory_bytes);
-  if (hooks_.gateway_clients != nullptr) {
-    front_.clients().memory().share_replies_with(hooks_.gateway_clients->memory());
+  if (hooks_.gateway != nullptr) {
+    front_.clients().memory().share_replies_with(hooks_.gateway->clients().memory());
   }
   prepare_for_followers(net);
   migrations_ = std::make_unique<Migrations>(MigrationHost{
@@ -165,6 +165,7 @@ void Server::turn_end() {
   followers_->work();
   migrations_->turn();
   confirm_reads();
+  hub_.look_at_monitors();
   front_.flush();
   front_.free_closed();
   indexing_.turn_end();
@@ -258,7 +259,7 @@ void Server::every_100ms() {
   executor_.every_100ms(now_ms);
   if (shards_.only() != nullptr) drop_stray_transactions(*shards_.only(), now_ms);
   release_gateways();
-  drop_vanished_gateways();
+  for (const auto& link : front_.clients().links()) link->check();
   hub_.look();
   old_replies_.drop(shards_, clock());
   subscriber_links_.every_100ms();

@@ -173,7 +173,6 @@ class Server {
   void serving_changed(Shard& shard, bool serves);
   void slots_changed();
   void release_gateways();
-  void drop_vanished_gateways();
   SubscriberLinks::Source as_source() const;
   void offer_shared();
   // A changed limit cannot be applied within a command. False: it has not changed.
@@ -244,7 +243,6 @@ class Server {
   std::unique_ptr<Session> branch_client_;
   std::unique_ptr<CrossShard> cross_shard_;
   MonoTime served_while_busy_at_;
-  uint64_t ticks_ = 0;
 
   const Loading* loading_ = nullptr;
   bool failure_told_ = false;

@@ -86,10 +86,9 @@ void Server::confirm_reads() {
   }
 }
 
-// The clients of a gateway share its connection, so whatever waits there for a stranded shard holds
-// up their commands for all other shards. A request that waits is refused. A reply that waits can
-// only be given up with the connection. That costs the other clients a retry, so the majority is
-// first given as much time as a primary would get before a failover.
+// A gateway's clients are told when its time for retries is over, so nothing of theirs waits here
+// for a stranded shard. A request that waits is refused. A reply that waits can only be given up
+// with the stream, so the majority is first given as much time as a primary gets before a failover.
 void Server::release_gateways() {
   const std::vector<Shard*>& stranded = router_.find_stranded();
   if (stranded.empty()) return;
@@ -106,22 +105,9 @@ void Server::release_gateways() {
     });
     const BlockReason reason = session.block_reason();
     if (awaited != stranded.end()) {
-      log_warning("a gateway's connection is closed: a reply waits for a shard without a majority",
-                  {{"client", session.id()}, {"shard", uint64_t{(*awaited)->id()}}});
       session.close_now("the outcome is not known: no majority");
     } else if (reason == BlockReason::kLease || reason == BlockReason::kLog) {
       session.unblock();  // it looks again
-    }
-  }
-}
-
-// Each look is a system call, so a tick takes only a tenth of the connections.
-void Server::drop_vanished_gateways() {
-  ++ticks_;
-  for (Session& session : sessions()) {
-    if (session.of_gateway() && (session.id() + ticks_) % 10 == 0 &&
-        session.conn().peer_vanished()) {
-      session.close_now("the machine of its gateway has vanished");
     }
   }
 }

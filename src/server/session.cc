@@ -33,6 +33,13 @@ uint32_t Session::effective_flags(const Command& command) const {
   return command.flags | (runs_queue ? transaction_->flags() : 0);
 }
 
+// A gateway closes its own clients when their password is revoked, so its streams may stay.
+bool Session::log_in(Call& call, std::string_view name, std::string_view password) {
+  if (!front.log_in(call, name, password)) return false;
+  if (is_stream && has_secret) front.access().logins().forget(*this);
+  return true;
+}
+
 int Session::next_database() const {
   return in_multi && has_transaction() ? transaction_->database(settings.db) : settings.db;
 }
@@ -80,7 +87,7 @@ size_t Session::state_memory() const {
 
 bool Session::is_idle() const {
   return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr &&
-         server_.hub().number_of(*this) == 0;
+         !(is_stream && has_secret) && server_.hub().number_of(*this) == 0;
 }
 
 Seq Session::rests_on(const Shard& shard) const {
@@ -156,7 +163,7 @@ void Session::resolve_batch() {
 
 // While a script runs for long, no turn ends, and a gathered source would be answered BUSY.
 bool Session::gains_by_prefetch() const {
-  return server_.scripting().running == nullptr && source == nullptr;
+  return server_.scripting().running == nullptr && source == nullptr && !is_stream;
 }
 
 // Takes the second word for the key: a wrong guess costs less than looking up the command.

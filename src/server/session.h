@@ -56,9 +56,7 @@ class Session final : public FrontClient, public CallOrigin {
   size_t query_buffer_limit() const override;
   ClientFacts facts() const override;
   void refuse(const Command* command, std::string_view reason) override;
-  bool log_in(Call& call, std::string_view name, std::string_view password) override {
-    return front.log_in(call, name, password);
-  }
+  bool log_in(Call& call, std::string_view name, std::string_view password) override;
   // The reply from `start` on waits until all that the call has observed is committed.
   void finish_reply(const CommandContext& context, uint64_t start);
   void discard_transaction() override;
@@ -73,7 +71,7 @@ class Session final : public FrontClient, public CallOrigin {
   // Rough bytes that this session costs.
   size_t memory() const { return sizeof(*this) + buffer_memory() + state_memory(); }
   size_t state_memory() const override;
-  bool carries_others() const override { return of_gateway() || source != nullptr; }
+  bool carries_others() const override { return source != nullptr; }
 
   // MULTI and WATCH. Made when it is first asked for: most sessions have none.
   bool has_transaction() const { return transaction_ != nullptr; }
@@ -83,7 +81,6 @@ class Session final : public FrontClient, public CallOrigin {
   }
   // Flags of the command; of EXEC with those of all that it will run.
   uint32_t effective_flags(const Command& command) const;
-  // The client is a gateway, and may carry the commands of many clients of its own.
   bool of_gateway() const { return gateway != nullptr; }
   bool may_span_shards() const override;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.

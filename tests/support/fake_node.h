@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/net/multiplexer.h"
 #include "gateway/nodes/backend.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
@@ -53,6 +54,7 @@ class FakeNode {
   }
   // Breaks all connections; `refuses`: and takes no new ones.
   void cut(bool refuses) {
+    for (const auto& link : std::exchange(links_, {})) link->close();
     ends_.clear();
     if (refuses) listener_.reset();
   }
@@ -66,6 +68,7 @@ class FakeNode {
     return std::ranges::any_of(ends_, [](const auto& end) { return end->watches; });
   }
   std::string address() const { return address_.to_string(); }
+  bool takes_links = true;        // false: it is a release before 0.4.0
   bool mute = false;              // answers are lost
   bool knows_within = true;       // false: the script has to answer it
   bool gone = false;              // a proxy takes its connections, and ends them
@@ -82,6 +85,13 @@ class FakeNode {
         if (args[0] == "HELLO" && args.size() == 4) {  // the greeting
           answer();
           send("*0\r\n");
+          args.clear();
+          continue;
+        }
+        if (args[0] == "GATEWAY" && args[1] == "LINK" && node.takes_links) {
+          return node.add_link(std::move(conn));
+        }
+        if (args[0] == "GATEWAY" && args[1] == "FOR") {
           args.clear();
           continue;
         }
@@ -146,12 +156,21 @@ class FakeNode {
     std::deque<Request> queued;
   };
 
+  void add_link(std::unique_ptr<Conn> conn) {
+    const auto on_open = [this](std::unique_ptr<Conn> stream) {
+      if (!gone) ends_.push_back(std::make_unique<End>(*this, std::move(stream)));
+    };
+    links_.push_back(
+        std::make_shared<Multiplexer>(world_.reactor, std::move(conn), on_open, "+OK\r\n"));
+  }
+
   SimWorld& world_;
   Address address_;
   Script script_;
   RememberedReplies own_remembered_;
   RememberedReplies& remembered_;
   std::unique_ptr<Listener> listener_;
+  std::vector<std::shared_ptr<Multiplexer>> links_;
   std::vector<std::unique_ptr<End>> ends_;
 };
 

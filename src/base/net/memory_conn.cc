@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/lifetime.h"
+#include "base/recycle.h"
 
 namespace holdfast {
 namespace {
@@ -33,8 +34,7 @@ class MemoryConn final : public Conn {
     const size_t bytes = input_.copy(out, capacity, consumed_);
     consumed_ += bytes;
     if (consumed_ == input_.size()) {
-      if (input_.capacity() > kKeptBytes) std::string().swap(input_);
-      input_.clear();
+      recycle(input_);
       consumed_ = 0;
       if (other_ != nullptr) other_->notify_soon();
     }
@@ -72,8 +72,6 @@ class MemoryConn final : public Conn {
 
  private:
   static constexpr size_t kMaxBytes = 1 << 20;  // that wait for one end
-  // A gateway may have a connection for each of its clients, and most of them are idle.
-  static constexpr size_t kKeptBytes = 4 << 10;
 
   size_t room() const { return kMaxBytes - other_->input_.size(); }
   bool readable() const { return want_read_ && (!input_.empty() || other_ == nullptr); }

@@ -71,7 +71,7 @@ Async<std::string> ask_home(GatewaySession& session, const Batch& batch, Portion
   }
   HF_ASSERT(!is_joint || (!how.writes && some.size() > 1));
   if (how.writes) session.forwarder.wrote_everywhere();
-  session.delivery.choose_lane(Lane::kMixed);
+  session.delivery.choose_copy(false);
   if (some.size() == 1 && !some[0].is_transaction()) {
     how.preludes = 0;
     return session.ask(std::string(batch.bytes_of(some)), std::move(how));
@@ -341,7 +341,7 @@ class JointReads {
   static constexpr size_t kMostBytes = 24 << 10;
 
   struct Joint {
-    const SharedLinks* login;
+    const AclUser* user;
     int protocol;
     Batch batch = {};
     std::vector<uint64_t> clients = {};
@@ -393,11 +393,11 @@ Async<bool> JointReads::read(GatewaySession& session, const Batch& batch) {
 JointReads::JointPtr JointReads::joint_for(const GatewaySession& session) {
   constexpr Duration kMostWait = 1ms, kPatience = 100ms;
   const auto found = std::ranges::find_if(open_, [&](const JointPtr& each) {
-    return each->login == &session.links.shared() && each->protocol == session.protocol() &&
+    return each->user == session.user && each->protocol == session.protocol() &&
            each->batch.bytes.size() < kMostBytes;
   });
   if (found != open_.end()) return *found;
-  const auto joint = std::make_shared<Joint>(Joint{&session.links.shared(), session.protocol()});
+  const auto joint = std::make_shared<Joint>(Joint{session.user, session.protocol()});
   open_.push_back(joint);
   Reactor& reactor = gateway_.context().reactor;
   const auto send = lifetime_.guard([this, joint] {
@@ -450,7 +450,7 @@ bool may_batch(GatewaySession& session, const ClientRequest& request) {
       is_exec ? describe_queue(session, request) : describe_command(session, request);
   return belongs_in_batch(session, request, first) &&
          (first.spans || session.delivery.idle() || session.delivery.has_other_slots(first.slot)) &&
-         !session.links.are_needed() && may_send_transactions(session) &&
+         !session.links.have_state() && may_send_transactions(session) &&
          session.settings.reply_mode == ReplyMode::kOn &&
          !session.front.paused(session.nodes.clock().wall_ms());
 }

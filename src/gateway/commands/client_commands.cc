@@ -158,8 +158,8 @@ Async<> client_unblock(GatewaySession& session, ClientRequest& request) {
   session.replies.answer([&](ReplyWriter& reply) { reply.integer(*unblocked); });
 }
 
-// The primaries pause, which holds for everybody. Gateways pause too, or their clients' writes
-// would wait on connections that they share with others' reads.
+// The primaries pause, which holds for everybody. Gateways pause too, for the commands
+// that they answer themselves.
 Async<> client_pause(GatewaySession& session, ClientRequest& request) {
   const bool permitted = co_await session.permitted(request);
   if (!permitted || !session.apply_here(request)) co_return;

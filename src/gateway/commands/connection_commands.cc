@@ -36,14 +36,14 @@ Async<> select_database(GatewaySession& session, ClientRequest& request) {
   const auto database = static_cast<int>(number);
   OwnLinks& links = session.links;
   int& highest = session.gateway.highest_database;
-  if (database != session.settings.db && (links.are_needed() || database > highest)) {
+  if (database != session.settings.db && (links.have_state() || database > highest)) {
+    links.drop_other_databases();
     const SlotId slot = links.watch.is_on() ? static_cast<SlotId>(links.watch.slot)
                                             : session.nodes.topology.slot_for(database, {});
-    const Question how{.slot = slot, .use = LinkUse::kCommands, .selects = database};
+    const Question how{.slot = slot, .selects = database};
     const std::string verdict = co_await session.ask(std::string(request.raw), how);
-    if (!links.are_needed()) links.drop(LinkUse::kCommands);
     if (verdict.starts_with('-')) co_return session.refuse_as_told(request, error_in(verdict));
-    if (!links.are_needed()) highest = std::max(highest, database);
+    if (!links.have_state()) highest = std::max(highest, database);
   }
   links.enter_database(database);
   session.replies.ok();
@@ -93,7 +93,7 @@ Async<> change_tracking(GatewaySession& session, ClientRequest& request) {
   if (equals_ignoring_case(args[2], "on")) {
     std::string question;
     append_command(&question, words);
-    const std::string verdict = co_await session.ask(question, {.use = LinkUse::kCommands});
+    const std::string verdict = co_await session.ask(question, {});
     if (verdict.starts_with('-')) co_return session.replies.as_told(verdict);
   }
   const std::string before = session.links.tracking_command();

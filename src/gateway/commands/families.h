@@ -65,6 +65,9 @@ CommandPlan no_cluster_plan();
 // Adds a handler to the plan of a pop, or of a read of streams.
 void plan_pop(const Command& command, CommandPlan& plan);
 
+// SLOWLOG GET and COMMANDLOG GET, which make one list of those of the nodes.
+Async<> newest_entries(GatewaySession& session, ClientRequest& request);
+
 // Whether a Sentinel has the command, or the subcommand that the arguments name.
 bool is_of_sentinels(const Command& command, CommandArgs args);
 // The master and its replicas are known once this has ended.

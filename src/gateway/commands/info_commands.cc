@@ -1,5 +1,5 @@
-// INFO and ROLE, in which a gateway poses as a server, a replica or a Sentinel. gateway_info.cc has
-// the text.
+// INFO, ROLE and the slow log, in which a gateway poses as a server, a replica or a Sentinel.
+// gateway_info.cc has the text of INFO.
 #include <algorithm>
 
 #include "gateway/commands/families.h"
@@ -66,6 +66,15 @@ constexpr PlanRow kInfoPlans[] = {
 };
 
 }  // namespace
+
+// The nodes check the count.
+Async<> newest_entries(GatewaySession& session, ClientRequest& request) {
+  const auto count = request.args.size() > 2 ? leading_number<int64_t>(request.args[2]) : 10;
+  session.forwarder.send_to_all(request.raw, *request.plan).merge = [count](auto answers) {
+    return merge_logs(answers, count < 0 ? SIZE_MAX : static_cast<size_t>(count));
+  };
+  co_return;
+}
 
 std::span<const PlanRow> info_plans() { return kInfoPlans; }
 

@@ -106,8 +106,10 @@ Async<> share(GatewaySession& session, ClientRequest& request) {
   if (!is_share) words.insert(words.begin(), "SHARE");
   std::string change;
   append_command(&change, words);
-  const Question how{
-      .slot = kSharedSlot, .use = is_share ? LinkUse::kCommands : LinkUse::kItself, .writes = true};
+  const Question how{.slot = kSharedSlot,
+                     .use = is_share ? LinkUse::kCommands : LinkUse::kItself,
+                     .writes = true,
+                     .apart = true};
   const std::string changed = co_await session.ask(change, how);
   if (changed.starts_with("-ERR unknown command")) {
     co_return session.replies.error("ERR '" + request.command->full_name +

@@ -240,9 +240,7 @@ void SpreadPop::ask_node(GatewayNode& node, const std::vector<Key*>& keys, bool 
   }
   std::string bytes;
   append_command(&bytes, std::vector<std::string_view>(words.begin(), words.end()));
-  Backend* link = how_to_ask(0).use == LinkUse::kItself
-                      ? &session_.links.to(node, LinkUse::kItself)
-                      : &session_.nodes.links.pool(node, {}).choose(waits);
+  Backend* link = &session_.links.to(node, how_to_ask(0).use);
   awaiting_.push_back(link);
   const auto answered = [this, link, keys](std::string_view reply) {
     std::erase(awaiting_, link);

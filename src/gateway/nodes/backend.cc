@@ -8,27 +8,26 @@
 #include "base/log.h"
 #include "base/recycle.h"
 #include "resp/protocol/append_command.h"
-#include "server/gateways/gateway_link.h"
 
 namespace holdfast {
 namespace {
 
 constexpr std::string_view kAskingFirst = "*1\r\n$6\r\nASKING\r\n";
 
-Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::string& address) {
-  // A single server has no other node, and its address may belong to another program by now.
-  if (context.connect_own_node && context.is_in_single_server()) {
-    return Status::unavailable("the server is stopping");
-  }
-  const Result<Address> to = Address::parse(address);
-  if (!to.ok()) return to.status();
-  return context.net.connect(to.value());
-}
-
 }  // namespace
 
 bool BackendContext::is_in_single_server() const {
   return options.mode == Mode::kStandalone && options.replication == Replication::kNone;
+}
+
+BackendContext::BackendContext(Reactor& reactor_in, Net& net_in, const Options& options_in)
+    : reactor(reactor_in), net(net_in), options(options_in) {}
+BackendContext::~BackendContext() = default;
+
+NodeLink& BackendContext::link_to(const std::string& address) {
+  std::unique_ptr<NodeLink>& link = links[address];
+  if (link == nullptr) link = std::make_unique<NodeLink>(*this, address);
+  return *link;
 }
 
 std::string encode_command(std::initializer_list<std::string_view> words) {
@@ -37,14 +36,15 @@ std::string encode_command(std::initializer_list<std::string_view> words) {
   return bytes;
 }
 
-Backend::Backend(BackendContext& context, std::string address, BackendOptions options)
-    : context_(context), address_(std::move(address)), options_(std::move(options)) {
+Backend::Backend(BackendContext& context, const std::string& address, BackendOptions options)
+    : context_(context), link_(context.link_to(address)), options_(std::move(options)) {
   self_ = context_.backends.insert(context_.backends.end(), this);
 }
 
 Backend::~Backend() {
   context_.backends.erase(self_);
   if (flush_pending_) std::erase(context_.unflushed, this);
+  drop_conn();
   while (NodeCall* call = pop()) {
     if (call->sink != nullptr && call->sink != this) {
       call->backend = nullptr;  // its owner goes too, and frees it
@@ -56,21 +56,31 @@ Backend::~Backend() {
 
 void Backend::connect() {
   since_ = context_.reactor.clock().mono();
-  std::unique_ptr<Conn> own =
-      context_.connect_own_node ? context_.connect_own_node(address_) : nullptr;
-  is_in_memory_ = own != nullptr;
-  Result<std::unique_ptr<Conn>> conn = is_in_memory_ ? Result<std::unique_ptr<Conn>>(std::move(own))
-                                                     : connect_to(context_, address_);
-  state_ = State::kConnecting;
+  state_ = State::kWaiting;
   greeting_.reset();
-  if (!conn.ok()) {
-    // Never inside send(): the caller has not linked the call yet.
-    since_ -= 2 * kConnectTime;
+  link_.connect(*this, options_.own_socket || !context_.holdfast);
+}
+
+void Backend::take_conn(std::unique_ptr<Conn> conn, bool is_stream) {
+  HF_ASSERT(state_ == State::kWaiting);
+  state_ = State::kConnecting;
+  since_ = context_.reactor.clock().mono();
+  is_stream_ = is_stream;
+  conn_ = std::move(conn);
+  if (conn_ == nullptr) {
+    since_ -= 2 * NodeLink::kConnectTime;
     return;
   }
-  conn_ = std::move(conn.value());
   conn_->set_handler(this);
-  conn_->set_keepalive(GatewayLink::kKeepaliveS);
+  if (is_stream) on_writable();
+}
+
+void Backend::drop_conn() {
+  if (state_ == State::kWaiting) link_.cancel(*this);
+  conn_.reset();
+  framer_ = {};
+  kept_.clear();
+  write_wanted_ = false;
 }
 
 bool Backend::may_try_other_login() const {
@@ -108,27 +118,39 @@ void Backend::on_lost(NodeCall& call) {
 void Backend::mute() {
   options_.on_push = [](std::string_view, uint64_t) {};
   options_.on_ready = options_.on_break = nullptr;
+  options_.client = nullptr;
   std::ranges::fill(asked_, nullptr);
 }
 
-void Backend::call_back(const BackendOptions& options) {
-  options_.on_push = options.on_push;
-  options_.on_ready = options.on_ready;
-  options_.on_break = options.on_break;
-  answered_sequence_ = 0;
+void Backend::want_read(bool on) {
+  if (on == reads_) return;
+  count_queued(unanswered_bytes_, on);
+  if (!connected()) return;
+  since_ = context_.reactor.clock().mono();
+  conn_->want_read(on);
+}
+
+// The requests of a client that does not read must not keep those of others from their node.
+void Backend::count_queued(uint64_t bytes, bool reads) {
+  link_.queued_bytes += (reads ? bytes : 0) - (reads_ ? unanswered_bytes_ : 0);
+  unanswered_bytes_ = bytes;
+  reads_ = reads;
+  if (link_.throttled.empty() || link_.queued_bytes > context_.queue_limit / 2) return;
+  context_.on_relief(std::exchange(link_.throttled, {}));
 }
 
 // HELLO, unlike PING, is allowed to every user.
 void Backend::probe() {
-  if (!options_.takes_probes || !connected() || first_ != nullptr) return;
+  if (!options_.takes_probes || !connected() || first_ != nullptr || !reads_) return;
   ask(encode_command({"HELLO"}), {});
   probing_ = true;
 }
 
 void Backend::meet_again() {
   if (!connected() || !context_.holdfast || first_ != nullptr) return;
-  ask(context_.deployment.request(greeting_.nonce()), [this](std::string_view reply) {
-    if (reply.starts_with('+')) context_.deployment.meet(address_, greeting_.nonce(), reply);
+  const std::string nonce = std::to_string(++context_.nonce);
+  ask(context_.deployment.request(nonce), [this, nonce](std::string_view reply) {
+    if (reply.starts_with('+')) context_.deployment.meet(address(), nonce, reply);
   });
 }
 
@@ -137,16 +159,23 @@ void Backend::change_protocol(int protocol) {
   if (!closed()) ask(encode_command({"HELLO", std::to_string(protocol)}), {});
 }
 
+void Backend::client_renamed() {
+  if (is_stream_ && state_ >= State::kGreeting) send_plain(introduction_of(*options_.client));
+}
+
 // A node that was too busy for a script gets it again with the next command that names it.
 void Backend::load_scripts(const NodeCall& call) {
-  constexpr size_t kMaxRemembered = 10'000;
-  if (scripts_.size() > kMaxRemembered) scripts_.clear();
+  constexpr size_t kMaxOfLink = 10'000, kMaxOwn = 100;
+  if (link_.scripts.size() > kMaxOfLink) link_.scripts.clear();
+  if (scripts_.size() > kMaxOwn) scripts_.clear();
   for (const auto& script : call.scripts) {
-    if (!scripts_.insert(script->serial).second) continue;
-    ask(encode_command({"SCRIPT", "LOAD", script->text}),
-        [this, serial = script->serial](std::string_view reply) {
-          if (!reply.starts_with('$') && !reply.starts_with("-NOPERM")) scripts_.erase(serial);
-        });
+    const uint64_t serial = script->serial;
+    if (link_.has_script(serial) || std::ranges::contains(scripts_, serial)) continue;
+    scripts_.push_back(serial);
+    ask(encode_command({"SCRIPT", "LOAD", script->text}), [this, serial](std::string_view reply) {
+      if (reply.starts_with('$') && is_stream_) link_.scripts.insert(serial);
+      if (!reply.starts_with('$') && !reply.starts_with("-NOPERM")) std::erase(scripts_, serial);
+    });
   }
 }
 
@@ -154,28 +183,27 @@ void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::str
   HF_ASSERT(call.backend == nullptr);
   if (!call.scripts.empty()) load_scripts(call);
   if (state_ == State::kClosed) connect();
-  if (first_ == nullptr) {
-    answered_ = queue_.appended();
-    if (state_ == State::kReady) {
-      since_ = call.attempts == 0 ? call.started_at : context_.reactor.clock().mono();
-    }
+  if (first_ == nullptr && state_ == State::kReady) {
+    since_ = call.attempts == 0 ? call.started_at : context_.reactor.clock().mono();
   }
   call.preludes_left = call.preludes;
   call.prelude_errors.clear();
   call.prefix_unknown = false;
-  if (turns_away() && owner_ != call.owner) name_owner(call.owner);
-  if (!head.empty()) queue_.append(head);
+  may_watch = may_watch || call.watching == Watching::kBegins;
+  call.wire.assign(tail_).append(head);
+  tail_.clear();
   if (call.caching != Caching::kUnsaid && call.number == 0) {
-    queue_.append(
-        encode_command({"CLIENT", "CACHING", call.caching == Caching::kYes ? "YES" : "NO"}));
+    append_command(&call.wire, {"CLIENT", "CACHING", call.caching == Caching::kYes ? "YES" : "NO"});
     ++call.preludes_left;
   }
   if (asking) {
-    queue_.append(kAskingFirst);
+    call.wire.append(kAskingFirst);
     ++call.preludes_left;
   }
-  call.bytes = queue_.append(bytes);
-  call.end = queue_.appended();
+  call.head_bytes = call.wire.size();
+  call.wire.append(bytes);
+  count_queued(unanswered_bytes_ + call.wire.size(), reads_);
+  if (unsent_ == nullptr) unsent_ = &call;
   call.backend = this;
   call.refused = RefusalKind::kNone;
   call.next_of_backend = nullptr;
@@ -186,18 +214,9 @@ void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::str
   flush_soon();
 }
 
-void Backend::name_owner(uint64_t owner) {
-  owner_ = owner;
-  constexpr std::string_view kFor = "*3\r\n$7\r\nGATEWAY\r\n$3\r\nFOR\r\n";
-  char command[kFor.size() + kNumberWordBytes];
-  WireBytes name =
-      queue_.append({command, put_number_word(std::ranges::copy(kFor, command).out, owner)});
-  if (!connected()) early_names_.push_back(std::move(name));
-}
-
 void Backend::send_plain(std::string_view bytes) {
   if (state_ == State::kClosed) connect();
-  queue_.append(bytes);
+  tail_.append(bytes);
   flush_soon();
 }
 
@@ -210,18 +229,20 @@ void Backend::flush_soon() {
 void Backend::flush() {
   flush_pending_ = false;
   if (state_ != State::kReady) return;
-  constexpr size_t kMostParts = 64;  // in one system call
-  iovec parts[kMostParts];
+  constexpr size_t kMaxParts = 256;  // in one system call
+  iovec parts[kMaxParts];
   bool full = false;
-  while (!full && !queue_.empty()) {
-    const size_t count = queue_.gather(parts);
+  while (!full && (unsent_ != nullptr || !tail_.empty())) {
+    size_t count = 0;
+    for (NodeCall* call = unsent_; call && count < kMaxParts; call = call->next_of_backend) {
+      const size_t skipped = count == 0 ? sent_ : 0;
+      parts[count++] = {call->wire.data() + skipped, call->wire.size() - skipped};
+    }
+    if (count == 0) parts[count++] = {tail_.data(), tail_.size()};
     const IoResult result = conn_->writev(std::span(parts, count));
     if (result.kind == IoResult::kClosed) return close("the node closed the connection");
     full = result.kind == IoResult::kWouldBlock;
-    if (!full) {
-      context_.stats.backend_output_bytes += result.bytes;
-      queue_.consume(result.bytes);
-    }
+    if (!full) advance(result.bytes);
   }
   if (full != write_wanted_) {
     write_wanted_ = full;
@@ -229,10 +250,22 @@ void Backend::flush() {
   }
 }
 
+void Backend::advance(size_t bytes) {
+  context_.stats.backend_output_bytes += bytes;
+  if (unsent_ == nullptr) {
+    tail_.erase(0, bytes);
+    return;
+  }
+  for (sent_ += bytes; unsent_ && sent_ >= unsent_->wire.size();
+       unsent_ = unsent_->next_of_backend) {
+    sent_ -= unsent_->wire.size();
+  }
+}
+
 void Backend::on_writable() {
   if (state_ == State::kConnecting) {
     state_ = State::kGreeting;
-    greeting_.write();
+    greeting_.write(is_stream_);
   }
   if (state_ == State::kGreeting) {
     send_greeting();
@@ -253,14 +286,11 @@ void Backend::send_greeting() {
 void Backend::greeted() {
   state_ = State::kReady;
   greeting_.forget_logins();
-  // A node without the features would answer GATEWAY FOR with an error, but skips empty lines.
-  for (WireBytes& name : std::exchange(early_names_, {})) {
-    if (!greeting_.has_features()) name.fill('\n');
-  }
+  if (!reads_) conn_->want_read(false);
   since_ = context_.reactor.clock().mono();
   not_before_ = {};
   suspected_ = false;
-  log_debug("connected", {{"node", address_}, {"protocol", options_.protocol}});
+  log_debug("connected", {{"node", address()}, {"protocol", options_.protocol}});
   if (options_.on_ready) options_.on_ready();
   flush_soon();
 }
@@ -280,14 +310,14 @@ bool Backend::take_refusal(std::string_view piece, bool done) {
   if (may_try_other_login()) {
     return false;  // close() connects again
   }
-  if (!options_.answers_refusal) {
-    log_warning("a node refuses this gateway", {{"node", address_}, {"reason", refusal_}});
+  if (!options_.answers_refusal && context_.logged.may_say(address() + refusal_, since_)) {
+    log_warning("a node refuses this gateway", {{"node", address()}, {"reason", refusal_}});
   }
   return false;
 }
 
 void Backend::on_readable() {
-  for (size_t i = 0; i < kReadsPerTurn; ++i) {
+  for (size_t i = 0; i < kReadsPerTurn && (reads_ || !connected()); ++i) {
     char* buffer = context_.read_buffer.get();
     const IoResult result = conn_->read(buffer, BackendContext::kReadBufferBytes);
     if (result.kind == IoResult::kWouldBlock) return;
@@ -300,7 +330,6 @@ void Backend::on_readable() {
       return close(state_ == State::kGreeting ? "its greeting has failed"
                                               : "what came is no answer");
     }
-    relieve();
     if (result.bytes < BackendContext::kReadBufferBytes) return;
   }
 }
@@ -326,7 +355,10 @@ bool Backend::take(std::string_view bytes, MonoTime now) {
     } else if (first_->preludes_left > 0) {
       take_prelude(*first_, piece, done);
     } else {
+      const NodeCall* const early = first_ == unsent_ ? first_ : nullptr;
       take_piece(*first_, piece, done, now);
+      // A node that refuses a command from its first bytes ends the connection.
+      if (early != nullptr && early != first_) return false;
     }
   }
   return true;
@@ -338,7 +370,8 @@ NodeCall* Backend::pop() {
   HF_ASSERT(call->backend == this && unanswered_ > 0);
   first_ = call->next_of_backend;
   if (first_ == nullptr) last_ = nullptr;
-  answered_ = call->end;
+  count_queued(unanswered_bytes_ - call->wire.size(), reads_);
+  if (call == unsent_) unsent_ = first_;
   call->backend = nullptr;
   --unanswered_;
   return call;
@@ -394,13 +427,6 @@ bool Backend::take_error(NodeCall& call) {
   }
   if (refusal.kind == RefusalKind::kNone) return false;
   if (refusal.kind == RefusalKind::kAsk && call.preludes > 0) refusal.kind = RefusalKind::kLater;
-  // The client sends nothing more before all its calls are back, so this comes behind them.
-  const bool resumed = resumed_ == call.owner && resumed_at_ >= call.end;
-  if (refusal.kind == RefusalKind::kApart && call.owner != 0 && !resumed) {
-    send_plain(encode_command({"GATEWAY", "RESUME", std::to_string(call.owner)}));
-    resumed_ = call.owner;
-    resumed_at_ = queue_.appended();
-  }
   pop();
   if (call.sink == nullptr) {
     context_.calls.give_back(&call);
@@ -444,21 +470,20 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, Mono
 
 void Backend::close(std::string_view reason) {
   if (state_ == State::kClosed) return;
-  if (may_try_other_login()) {  // no command was sent yet, so all of them can wait for the next try
-    conn_.reset();
-    framer_ = {};
-    kept_.clear();
-    refusal_.clear();
-    write_wanted_ = false;
-    return connect();
-  }
+  const bool tries_again = may_try_other_login();
+  const std::string refusal = std::exchange(refusal_, {});
+  drop_conn();
+  if (tries_again) return connect();  // No command was sent yet, so all can wait for the next try.
+  const MonoTime now = context_.reactor.clock().mono();
+  if (!options_.own_socket) link_.doubt(since_);
   if (first_ != nullptr && context_.on_break) context_.on_break();
   greeting_.forget_logins();
   const bool was_ready = state_ == State::kReady;
-  const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty()) ||
+  const bool told = options_.quiet || reason.empty() || !refusal.empty() ||
                     (!was_ready && !context_.deployment.refusal().empty());
-  if (!told && (was_ready || !suspected_)) {
-    log_info("connection to a node lost", {{"node", address_},
+  if (!told && (was_ready || !suspected_) &&
+      context_.logged.may_say(address() + (first_ == nullptr ? "" : " with calls"), now)) {
+    log_info("connection to a node lost", {{"node", address()},
                                            {"reason", reason},
                                            {"connected", was_ready},
                                            {"unanswered", unanswered_}});
@@ -466,28 +491,14 @@ void Backend::close(std::string_view reason) {
   ++context_.stats.backend_breaks;
   scripts_.clear();
   probing_ = false;
-  early_names_.clear();
-  owner_.reset();
-  resumed_ = 0;
   state_ = State::kClosed;
-  conn_.reset();
-  framer_ = {};
-  kept_.clear();
-  write_wanted_ = false;
   // One that worked may be tried again at once.
-  if (!was_ready) not_before_ = context_.reactor.clock().mono() + kBackoff;
+  if (!was_ready) not_before_ = now + NodeLink::kBackoff;
   suspected_ = true;
-  const std::string refusal = std::exchange(refusal_, {});
   fail_all(refusal);
   if (options_.on_break) options_.on_break();
   // A node that refuses the gateway is there.
-  if (refusal.empty() && (was_ready || !options_.optional)) context_.on_trouble(address_);
-  relieve();
-}
-
-void Backend::relieve() {
-  if (!throttled.empty() && !full(2)) context_.on_relief(std::exchange(throttled, {}));
-  if (first_ == nullptr && options_.on_idle) options_.on_idle();
+  if (refusal.empty() && (was_ready || !options_.optional)) context_.on_trouble(address());
 }
 
 // `refusal`: of the node, empty if it said nothing.
@@ -496,30 +507,32 @@ void Backend::fail_all(std::string_view refusal) {
   const bool lacks_key = refusal.starts_with("-WRONGPASS") && greeting_.vouches();
   const bool is_answer = options_.answers_refusal && !refusal.empty() && !lacks_key &&
                          classify_refusal(refusal).kind == RefusalKind::kNone;
-  const uint64_t sent = queue_.sent();
-  queue_.clear();
+  const NodeCall* const unsent = std::exchange(unsent_, nullptr);
+  sent_ = 0;
+  tail_.clear();
+  count_queued(0, reads_);
   NodeCall* call = std::exchange(first_, nullptr);
   last_ = nullptr;
   unanswered_ = 0;
   const std::string answer = std::string(refusal) + "\r\n";
   const std::string stranger(context_.deployment.refusal());
   const std::string line =
-      std::string(kUnreachableNode) + address_ +
+      std::string(kUnreachableNode) + address() +
       (refusal.empty() ? ": it cannot be reached" : ": the node refuses this gateway") +
       (stranger.empty() ? "" : "; " + stranger);
   // What may have ended the node: scripts, if any was there.
   bool scripts = false;
-  for (const NodeCall* each = call; each != nullptr && each->end <= sent;
-       each = each->next_of_backend) {
+  for (const NodeCall* each = call; each != unsent; each = each->next_of_backend) {
     scripts = scripts || each->runs_scripts();
   }
-  while (call != nullptr) {
+  for (bool was_sent = true; call != nullptr;) {
+    was_sent = was_sent && call != unsent;
     NodeCall* next = call->next_of_backend;
     call->backend = nullptr;
-    if (call->end <= sent && call->runs_scripts() == scripts) ++call->times_lost;
+    if (was_sent && call->runs_scripts() == scripts) ++call->times_lost;
     if (call->sink == nullptr) {
       context_.calls.give_back(call);
-    } else if (call->end <= sent) {
+    } else if (was_sent) {
       call->sink->on_lost(*call);
     } else if (is_answer && !call->lost()) {
       call->error = CallError::kPlain;
@@ -537,12 +550,15 @@ void Backend::is_busy(MonoTime now) {
 
 void Backend::check(MonoTime now) {
   const bool unproven = state_ == State::kConnecting || state_ == State::kGreeting || probing_;
-  if (unproven && now - since_ > kConnectTime) return close("it does not answer");
-  if (state_ != State::kReady || first_ == nullptr || suspected_) return;
-  if (options_.may_be_silent) return;
-  if (now - since_ <= context_.silence) return;
+  if (unproven && now - since_ > NodeLink::kConnectTime) {
+    // A new stream waits for a slow node as the others do.
+    if (!greets_on_link() || link_.made_at() > since_) return close("it does not answer");
+    link_.doubt(since_);
+  }
+  if (suspected_ || options_.may_be_silent || !silent_for(context_.silence, now)) return;
+  if (connected() && first_->apart()) return;
   suspected_ = true;
-  context_.on_trouble(address_);
+  context_.on_trouble(address());
 }
 
 }  // namespace holdfast

@@ -17,7 +17,7 @@ void CutNodes::look(MonoTime now) {
     Try& at = tries_[address];
     if (at.connection == nullptr) {
       BackendOptions options;
-      options.quiet = true;
+      options.quiet = options.own_socket = true;
       at.connection = std::make_unique<Backend>(context_, address, std::move(options));
       at.connection->open(now);
     } else if (at.connection->connected()) {

@@ -108,7 +108,7 @@ void HeldNodes::probe(const std::string& address, Silence& silence, MonoTime now
     if (!ended) return;
   }
   BackendOptions options;
-  options.quiet = options.optional = true;
+  options.quiet = options.optional = options.own_socket = true;
   silence.probe = std::make_unique<Backend>(context_, address, std::move(options));
   silence.probe->open(now);
 }
@@ -140,7 +140,7 @@ void HeldNodes::blame(const std::function<bool(const Backend&)>& is_held, MonoTi
 
 bool HeldNodes::may_take_long(const NodeCall& call) const {
   constexpr size_t kMaxQuickBytes = 1 << 20, kMaxQuickCommands = 64;
-  const std::string_view bytes = call.bytes.view();
+  const std::string_view bytes = call.bytes();
   if (bytes.size() > kMaxQuickBytes || call.preludes > kMaxQuickCommands) return true;
   RequestParser parser;
   std::vector<std::string_view> words;

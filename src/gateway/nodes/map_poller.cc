@@ -153,7 +153,7 @@ void MapPoller::ask() {
   }
   if (backend_ == nullptr) {
     BackendOptions options;
-    options.quiet = true;
+    options.quiet = options.own_socket = true;
     options.login = BackendOptions::Login::kItself;
     options.on_break = [this] { question_ = Question::kIsHoldfast; };
     backend_ = std::make_unique<Backend>(context_, known_[at_ % known_.size()], options);

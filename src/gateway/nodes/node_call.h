@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/recycle.h"
 #include "base/types.h"
 #include "gateway/command_plan.h"
 #include "gateway/known_scripts.h"
 #include "gateway/nodes/refusal.h"
-#include "gateway/nodes/wire_chunks.h"
 #include "resp/command.h"
 #include "server/cross_shard/checked_read.h"
 
@@ -42,13 +42,12 @@ class ReplySink {
   virtual void on_lost(NodeCall& call) = 0;
 };
 
-// How long a call may take. All but the first avoid the shared connections.
+// How long a call may take. A node that is silent is suspected only for the first.
 enum class Pace : uint8_t {
   kQuick,
-  kTurnedAway,  // A node has found out that it has to wait.
-  kLong,        // That was known beforehand.
-  kBlocks,      // It may wait for others, so nothing is sent behind it.
-  kCalledOff,   // It blocks, but its client sends no more, so its node must not let it wait.
+  kLong,
+  kBlocks,     // It may wait for others, so nothing is sent behind it.
+  kCalledOff,  // It blocks, but its client sends no more, so its node must not let it wait.
 };
 
 // A request that went to several nodes: its parts, and how their answers become one. Each part is a
@@ -64,17 +63,17 @@ struct Fanout {
   Pace pace = Pace::kQuick;  // of the parts
   // The rest is for a request that every primary gets, and that may need further parts.
   std::string request;
-  uint64_t generation = 0;  // of the topology, when the first parts were sent
-  bool within = false;      // each part names its slots (WITHIN)
-  size_t not_seen = 0;      // the slots that earlier parts missed have been asked for again
+  uint64_t generation = 0;   // of the topology, when the first parts were sent
+  size_t needed = SIZE_MAX;  // parts, the first ones; the others are left out if they fail
+  bool within = false;       // each part names its slots (WITHIN)
+  size_t not_seen = 0;       // the slots that earlier parts missed have been asked for again
   std::unique_ptr<CheckedRead> read;  // see Trait::kChecked
 };
 
-// What a connection of a session's own is for. A session has at most one of each kind to a node.
+// What a connection of a session is for. It has at most one of each kind to a node and database.
 enum class LinkUse : uint8_t {
-  kAny,   // The call needs none, unless OwnLinks::are_needed().
-  kNone,  // It needs none even then, because it is the gateway's question and not the user's.
   kCommands,
+  kNone,    // the gateway asks, with the login that it has for the clients of the user "default"
   kReads,   // carries the reads that a replica may answer
   kLogin,   // tries a password, so it logs in as nobody
   kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
@@ -114,8 +113,7 @@ struct NodeCallState {
   NodeCall* next_of_session = nullptr;
   NodeCall* next_of_backend = nullptr;
   std::string* result = nullptr;  // where the reply goes, if that is not to the client
-  uint64_t owner = 0;             // the client, if it may have other calls on a shared connection
-  uint64_t end = 0;               // position behind its last byte among those of the backend
+  size_t head_bytes = 0;          // of `wire`: what goes in front of the command
   MonoTime started_at = {};       // when the client's request was read
   MonoTime sent_at = {};          // when it was sent last
   MonoTime answered_at = {};      // when its whole answer was there
@@ -128,7 +126,7 @@ struct NodeCallState {
   uint32_t preludes_left = 0;
   uint32_t preludes_owed = 0;  // the client still waits for the answers to so many, the last ones
   int selects = -1;            // SELECT: the database that its connection is in if it succeeds
-  LinkUse use = LinkUse::kAny;
+  LinkUse use = LinkUse::kCommands;
   Caching caching = Caching::kUnsaid;
   uint16_t attempts = 0;
   uint16_t times_lost = 0;  // connections that ended with it on them, and maybe because of it
@@ -163,7 +161,7 @@ struct NodeCallState {
 };
 
 struct NodeCall : NodeCallState {
-  WireBytes bytes;
+  std::string wire;                                   // as it was sent last
   std::string reply;                                  // kept until its turn comes
   std::string why;                                    // it waits for a retry
   std::string hint;                                   // where MOVED or ASK said that it should go
@@ -172,6 +170,11 @@ struct NodeCall : NodeCallState {
   // Preludes that were answered with an error, by their distance from the answer that counts.
   std::vector<std::pair<uint32_t, std::string>> prelude_errors;
 
+  std::string_view bytes() const { return std::string_view(wire).substr(head_bytes); }
+  void keep_bytes(std::string_view unsent) {
+    wire = unsent;
+    head_bytes = 0;
+  }
   // As new, with the buffers that it has.
   void recycle();
 };
@@ -189,16 +192,12 @@ class NodeCallPool {
 inline void NodeCall::recycle() {
   constexpr size_t kKeep = 512;
   static_cast<NodeCallState&>(*this) = {};
-  bytes.reset();
+  holdfast::recycle(wire, kKeep);
   if (!hint.empty()) hint.clear();
   if (prelude_errors.capacity() > 0) prelude_errors = decltype(prelude_errors)();
   if (fanout != nullptr) fanout.reset();
   scripts.clear();
-  if (reply.capacity() > kKeep) {
-    std::string().swap(reply);
-  } else {
-    reply.clear();
-  }
+  holdfast::recycle(reply, kKeep);
 }
 
 inline NodeCall* NodeCallPool::take() {

@@ -5,8 +5,9 @@
 
 #include "base/assert.h"
 #include "base/net/write_rest.h"
-#include "gateway/nodes/backend.h"
+#include "gateway/nodes/backend_context.h"
 #include "resp/acl/access.h"
+#include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
 
 namespace holdfast {
@@ -19,6 +20,10 @@ const std::string& password_at_nodes(const Options& options) {
 }
 
 }  // namespace
+
+std::string introduction_of(const ClientConn& client) {
+  return encode_command({"GATEWAY", "FOR", client.settings.name, client.address().to_string()});
+}
 
 // The gateway has checked the password of a shared user itself.
 bool NodeGreeting::vouches() const {
@@ -77,12 +82,12 @@ void NodeGreeting::reset() {
   bytes_.clear();
   sent_ = 0;
   steps_.clear();
-  answers_.clear();
-  identity_.clear();
+  answer_.clear();
+  client_id_.clear();
   has_features_ = false;
 }
 
-void NodeGreeting::write() {
+void NodeGreeting::write(bool of_stream) {
   const auto add = [this](const std::vector<std::string_view>& words, Step kind = Step::kRequired) {
     append_command(&bytes_, words);
     steps_.insert(steps_.begin(), kind);
@@ -105,34 +110,33 @@ void NodeGreeting::write() {
   if (context_.holdfast) add({"GATEWAY", "FEATURES"}, Step::kFeatures);
   if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   if (options_.reads_replicas) add({"GATEWAY", "READS"}, Step::kOptional);
-  nonce_ = std::to_string(++context_.nonce);
-  bytes_ += context_.deployment.request(nonce_);
-  steps_.insert(steps_.begin(), Step::kMeet);
+  if (!of_stream) {
+    nonce_ = std::to_string(++context_.nonce);
+    bytes_ += context_.deployment.request(nonce_);
+    steps_.insert(steps_.begin(), Step::kMeet);
+  }
   if (!options_.setup.empty()) steps_.insert(steps_.begin(), Step::kRequired);
   bytes_ += options_.setup;
+  if (of_stream && options_.client != nullptr) bytes_ += introduction_of(*options_.client);
 }
 
 bool NodeGreeting::send(Conn& conn) { return write_rest(conn, bytes_, &sent_); }
 
 bool NodeGreeting::take(std::string_view piece, bool done, bool failed) {
-  constexpr size_t kMaxIdentityBytes = 64 << 10;
+  constexpr size_t kMaxAnswerBytes = 64 << 10;
+  constexpr std::string_view kIdField = "$2\r\nid\r\n:";
   HF_ASSERT(!is_answered());
-  const Step step = steps_.back();
-  if (options_.may_be_silent) answers_.append(piece);
-  if (step == Step::kMeet && identity_.size() < kMaxIdentityBytes) identity_.append(piece);
+  if (answer_.size() < kMaxAnswerBytes) answer_.append(piece);
   if (!done) return true;
+  const std::string answer = std::exchange(answer_, {});
+  const Step step = steps_.back();
   steps_.pop_back();
+  if (const size_t at = answer.find(kIdField); at != std::string::npos) {
+    const size_t digits = at + kIdField.size();
+    client_id_ = answer.substr(digits, answer.find('\r', digits) - digits);
+  }
   if (step == Step::kFeatures) has_features_ = !failed;
-  if (step != Step::kMeet) return true;
-  return context_.deployment.meet(address_, nonce_, std::exchange(identity_, {}));
-}
-
-std::string_view NodeGreeting::client_id() const {
-  constexpr std::string_view kField = "$2\r\nid\r\n:";
-  const size_t at = answers_.find(kField);
-  if (at == std::string::npos) return {};
-  const std::string_view rest = std::string_view(answers_).substr(at + kField.size());
-  return rest.substr(0, rest.find('\r'));
+  return step != Step::kMeet || context_.deployment.meet(address_, nonce_, answer);
 }
 
 }  // namespace holdfast

@@ -1,5 +1,6 @@
 // NodeGreeting: what a Backend says first on each connection, and what it learns from the answers.
-// A greeting logs in, chooses protocol and database, and asks for the node's features and identity.
+// A greeting logs in, chooses protocol and database, and asks for the node's features. On a socket
+// it also asks for the node's identity, which a stream has from its link.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -17,6 +18,10 @@ namespace holdfast {
 
 struct BackendContext;
 struct BackendOptions;
+class ClientConn;
+
+// Tells a node whose commands follow on a stream, for its logs and MONITOR. It has no answer.
+std::string introduction_of(const ClientConn& client);
 
 class NodeGreeting {
  public:
@@ -27,7 +32,7 @@ class NodeGreeting {
   // Forgets the last connection, but not which logins it has tried.
   void reset();
   // Makes the greeting, with the first login that has not been tried.
-  void write();
+  void write(bool of_stream);
   // Sends as much of it as the connection takes. Returns false if that is closed.
   bool send(Conn& conn);
   bool was_begun() const { return sent_ > 0; }
@@ -48,8 +53,7 @@ class NodeGreeting {
 
   // The node's answers to the greeting have shown the following so far.
   bool has_features() const { return has_features_; }
-  std::string_view client_id() const;  // It is empty unless BackendOptions::may_be_silent is set.
-  const std::string& nonce() const { return nonce_; }  // of this connection's GATEWAY MEET
+  std::string_view client_id() const { return client_id_; }
 
  private:
   enum class Step : uint8_t { kRequired, kOptional, kFeatures, kMeet };
@@ -65,8 +69,8 @@ class NodeGreeting {
   std::string bytes_;
   size_t sent_ = 0;
   std::vector<Step> steps_;  // the answers that are still to come, the next one last
-  std::string answers_;
-  std::string identity_;  // the answer to GATEWAY MEET, while it comes
+  std::string answer_;       // the one that is coming
+  std::string client_id_;
   std::string nonce_;
   bool is_as_gateway_ = false;
   bool has_features_ = false;

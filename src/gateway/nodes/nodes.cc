@@ -30,6 +30,7 @@ void Nodes::flush() {
   // By index: what is written can fail, and so put something in here again.
   for (size_t i = 0; i < context.unflushed.size(); ++i) context.unflushed[i]->flush();
   context.unflushed.clear();
+  for (auto& [address, link] : context.links) link->flush();
 }
 
 void Nodes::every_100ms() {
@@ -44,9 +45,14 @@ void Nodes::every_100ms() {
     if (late > kTick) backend->stood_still(late, now);
     backend->check(now);
   }
+  for (auto& [address, link] : context.links) {
+    const auto node = topology.nodes().find(address);
+    if (late > kTick) link->excuse(late, now);
+    link->check(now, node != topology.nodes().end() && node->second->retired_at == MonoTime());
+  }
   retire_nodes(now);
   nearest.every_100ms(now);
-  close_idle(now);
+  std::erase_if(finishing_, [](const auto& backend) { return backend->unanswered() == 0; });
   if (busy_is_told) cut_nodes_.look(now);
 }
 
@@ -60,37 +66,18 @@ std::string Nodes::why_not_ready() {
              !(backend->is_as_gateway() && context.deployment.asks_seeds());
     });
     if (reached) continue;
-    links.usual(*node, {}, 0).open(clock().mono());
+    if (node->trial == nullptr) {
+      BackendOptions how;
+      how.takes_probes = true;
+      node->trial = std::make_unique<Backend>(context, node->address, std::move(how));
+    }
+    node->trial->open(clock().mono());
     return "it is not connected to " + node->address;
   }
   return {};
 }
 
 // --- connections ---
-
-std::shared_ptr<SharedLinks> Nodes::links_of(const std::string& user, const std::string& password) {
-  OfUser& of_user = of_users_[{user, password}];
-  if (of_user.links == nullptr) {
-    BackendOptions how;
-    how.login = BackendOptions::Login::kClient;
-    how.user = user;
-    how.password = password;
-    of_user.links = std::make_shared<SharedLinks>(context, std::move(how));
-  }
-  of_user.used_at = clock().mono();
-  return of_user.links;
-}
-
-void Nodes::close_idle(MonoTime now) {
-  links.close_idle(now);
-  for (auto& [login, of_user] : of_users_) {
-    of_user.links->close_idle(now);
-    if (of_user.links.use_count() > 1) of_user.used_at = now;
-  }
-  std::erase_if(of_users_, [now](const auto& each) {
-    return now - each.second.used_at >= LinkPool::kIdleTime && each.second.links->is_idle();
-  });
-}
 
 Backend& Nodes::own_link(GatewayNode& node) {
   if (node.own == nullptr) {
@@ -102,9 +89,16 @@ Backend& Nodes::own_link(GatewayNode& node) {
   return *node.own;
 }
 
-void Nodes::drop_pooled(const Backend& backend) {
-  links.drop_pooled(backend);
-  for (const auto& [login, of_user] : of_users_) of_user.links->drop_pooled(backend);
+void Nodes::finish_writes(std::unique_ptr<Backend> backend) {
+  bool writes = false;
+  for (const NodeCall* call = backend->first_call(); call; call = call->next_of_backend) {
+    if (call->blocks()) return;  // It must not take anything for a client that has left.
+    writes = writes || (call->sequence != 0 && !call->read_only());
+  }
+  if (!writes) return;
+  backend->mute();
+  backend->want_read(true);
+  finishing_.push_back(std::move(backend));
 }
 
 // A node that serves nothing any more answers what it has; what it never answers is given up. With
@@ -154,6 +148,7 @@ void Nodes::trouble(const std::string& address) {
 
 void Nodes::is_busy(const std::string& address) {
   held_nodes_.is_busy(address);
+  context.link_to(address).excuse(NodeLink::kConnectTime, clock().mono());
   for (Backend* backend : context.backends) {
     if (backend->address() == address) backend->is_busy(clock().mono());
   }

@@ -1,4 +1,4 @@
-// Nodes: the storage nodes as a gateway knows them, and the connections that its clients share.
+// Nodes: the storage nodes as a gateway knows them, and its own connections to them.
 //
 // Who serves what comes from set_map(), which is the coordinators' word, or from the seeds
 // (gateway.seeds), which are asked until the first such map comes.
@@ -20,7 +20,6 @@
 #include "gateway/nodes/held_nodes.h"
 #include "gateway/nodes/map_poller.h"
 #include "gateway/nodes/nearest_copies.h"
-#include "gateway/nodes/shared_links.h"
 #include "gateway/nodes/topology.h"
 #include "gateway/nodes/write_series.h"
 #include "server/cross_shard/checked_read.h"
@@ -28,6 +27,9 @@
 namespace holdfast {
 
 class Delivery;
+
+// A client's id has the number of its gateway in these low bits, so no other gateway gives it out.
+inline constexpr int kGatewayBits = 20;
 
 class Nodes {
  public:
@@ -60,7 +62,6 @@ class Nodes {
 
   BackendContext context;
   Topology topology;
-  SharedLinks links{context, {}};  // These have the gateway's own login.
   const std::string tag_name;
   NearestCopies nearest{topology, context.options, hash_of(tag_name, 0)};
   WriteSeries series;
@@ -96,24 +97,14 @@ class Nodes {
   // Why commands cannot be carried out; empty if they can. Connects to nodes, if it has not yet.
   std::string why_not_ready();
 
-  // The connections for all clients that have logged in like this. They outlive the last of them by
-  // some seconds, because the next may be about to connect.
-  std::shared_ptr<SharedLinks> links_of(const std::string& user, const std::string& password);
   // The connection for what the gateway asks of that node by itself.
   Backend& own_link(GatewayNode& node);
-  // A client has left while its command waits on that connection, which is closed if it is a
-  // pool's.
-  void drop_pooled(const Backend& backend);
+  // A client has left. Its writes on that connection are still to run, as they would at a server.
+  void finish_writes(std::unique_ptr<Backend> backend);
 
  private:
   static constexpr Duration kTick = 100ms;
 
-  struct OfUser {
-    std::shared_ptr<SharedLinks> links;
-    MonoTime used_at = {};
-  };
-
-  void close_idle(MonoTime now);
   void learned(MapPoller::Learned learned);
   void map_came(uint64_t generation_before);
   void trouble(const std::string& address);
@@ -123,7 +114,7 @@ class Nodes {
   MapPoller poller_;
   CutNodes cut_nodes_{context};
   HeldNodes held_nodes_;
-  std::map<std::pair<std::string, std::string>, OfUser> of_users_;  // by user and password
+  std::vector<std::unique_ptr<Backend>> finishing_;
   bool map_is_told_ = false;
   uint64_t learned_revision_ = 0;
   MonoTime ticked_at_;

@@ -11,7 +11,6 @@ NodeRefusal classify_refusal(std::string_view line) {
   if (!line.empty() && line[0] == '-') line.remove_prefix(1);
   while (!line.empty() && (line.back() == '\r' || line.back() == '\n')) line.remove_suffix(1);
   if (!invites_retry(line)) return {};
-  if (line == kSendApart) return {RefusalKind::kApart, 0, {}};
   if (!has_error_code(line, {"MOVED", "ASK"})) return {RefusalKind::kLater, 0, {}};
   const std::optional<Redirect> to = parse_redirect(line);
   if (!to) return {};

@@ -19,7 +19,6 @@ enum class RefusalKind : uint8_t {
   kMoved,  // another node serves the slot from now on
   kAsk,    // another node has this key, this once
   kLater,  // nobody serves it now
-  kApart,  // It has to wait, and may not on a shared connection.
 };
 
 struct NodeRefusal {

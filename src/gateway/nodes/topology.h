@@ -31,17 +31,18 @@ struct GatewayNode {
   explicit GatewayNode(std::string address_in) : address(std::move(address_in)) {}
 
   const std::string address;
-  uint16_t number = 0;           // among the topology's nodes, from 1
-  NodeId id = 0;                 // in the map; 0: it is not in it
-  bool primary = false;          // it serves a slot
-  bool down = false;             // it does not report to the coordinators
-  bool leads = false;            // a shard, by the map, which may be a device
-  bool coordinates = false;      // it is no storage node, but is sent operators' commands
-  SlotId first_slot = 0;         // of those that it serves
-  MonoTime retired_at = {};      // since when it serves none, with commands on its connections
-  MonoTime unreachable_at = {};  // when a subscriber last tried it; 0: the last attempt succeeded
-  uint64_t lost_fences = 0;      // how often GATEWAY FENCE may not have reached it
-  std::unique_ptr<Backend> own;  // see Nodes::own_link
+  uint16_t number = 0;             // among the topology's nodes, from 1
+  NodeId id = 0;                   // in the map; 0: it is not in it
+  bool primary = false;            // it serves a slot
+  bool down = false;               // it does not report to the coordinators
+  bool leads = false;              // a shard, by the map, which may be a device
+  bool coordinates = false;        // it is no storage node, but is sent operators' commands
+  SlotId first_slot = 0;           // of those that it serves
+  MonoTime retired_at = {};        // since when it serves none, with commands on its connections
+  MonoTime unreachable_at = {};    // when a subscriber last tried it; 0: the last attempt succeeded
+  uint64_t lost_fences = 0;        // how often GATEWAY FENCE may not have reached it
+  std::unique_ptr<Backend> own;    // see Nodes::own_link
+  std::unique_ptr<Backend> trial;  // shows whether it takes the login for clients
 };
 
 class Topology {

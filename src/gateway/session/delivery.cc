@@ -2,6 +2,7 @@
 #include "gateway/session/delivery.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "base/assert.h"
@@ -20,6 +21,17 @@ constexpr Duration kTakenTime = 2s;
 constexpr std::string_view kHeld =
     " a primary was replaced because it computed for cluster.busy_timeout_ms, probably at this "
     "request";
+
+// Writes a number as a word of a command, and returns the end. It takes at most kNumberWordBytes.
+constexpr size_t kNumberWordBytes = 32;
+char* put_number_word(char* out, uint64_t number) {
+  char digits[20];
+  char* const end = std::to_chars(digits, digits + sizeof digits, number).ptr;
+  *out++ = '$';
+  out = std::to_chars(out, out + 2, end - digits).ptr;
+  out = std::copy(digits, end, std::copy_n("\r\n", 2, out));
+  return std::copy_n("\r\n", 2, out);
+}
 
 // Nodes have a copy of the map, so `status` and `backup` need not wait for lost coordinators.
 bool node_answers_instead(const NodeCall& call, MonoTime now) {
@@ -66,7 +78,7 @@ Delivery::~Delivery() {
 
 // --- whether the next command may go ---
 
-bool Delivery::wait_for_unnamed() {
+bool Delivery::wait_for_lone() {
   overlaps_ = true;
   return is_alone();
 }
@@ -78,28 +90,24 @@ bool Delivery::keeps_slot(int slot, bool roams) {
   return true;
 }
 
-bool Delivery::stays_in_lane(Lane best) {
-  const bool fits = reads_nearest()
-                        ? best == lane_ && nearest_generation_ == nodes_.nearest.generation()
-                        : best != Lane::kMixed;
+bool Delivery::stays_at_nearest(bool nearest) {
+  const bool fits = nearest && nearest_generation_ == nodes_.nearest.generation();
   return fits || mutant(Mutant::kWriteOvertakesRead) || is_alone();
 }
 
 bool Delivery::has_room(GatewayNode* node, size_t bytes) {
   // One short command always goes, so that a client is not stuck behind all who send floods.
   constexpr size_t kShortBytes = 1024;
-  if (node == nullptr || reads_nearest() || (idle() && bytes <= kShortBytes)) return true;
-  Backend& backend = links_.are_needed()
-                         ? links_.to(*node)
-                         : links_.shared().usual(*node, links_.kind(lane_), client_.id());
-  if (!backend.full()) return true;
+  if (node == nullptr || reads_nearest_ || (idle() && bytes <= kShortBytes)) return true;
+  NodeLink& link = links_.to(*node).link();
+  if (link.queued_bytes <= nodes_.context.queue_limit) return true;
   throttled_ = true;
   ++nodes_.context.stats.throttled;
-  backend.throttled.push_back(client_.id());
+  link.throttled.push_back(client_.id());
   return false;
 }
 
-// Requests are kept until they are answered, and answers come whether or not the client reads.
+// Requests are kept until they are answered, and answers of other nodes until it is their turn.
 void Delivery::count_request(uint64_t bytes) {
   constexpr size_t kMostInFlight = 20'000;
   constexpr uint64_t kMostBytes = 4 << 20;
@@ -148,11 +156,12 @@ std::string_view Delivery::tag_of(const NodeCall& call, const Backend& backend) 
   // What the client has been answered, or will be before anything that is on its way, is not asked
   // for again.
   const uint64_t first = std::min(replies_.first()->next_number, call.number);
-  // Nothing is sent behind a call that blocks, a question of the gateway's own, or an unnamed call
-  // on a shared connection.
-  const bool is_last =
-      call.blocks() || call.result != nullptr || (!is_named_ && backend.turns_away());
-  const bool is_lone = is_last && first == call.number && !call.lost() && backend.has_features();
+  // Nothing is sent behind a call that blocks, or a question of the gateway's own.
+  const bool is_last = call.blocks() || call.result != nullptr;
+  const bool is_lone = (is_last || (may_be_lone_ && idle() && call.part_of == nullptr)) &&
+                       first == call.number && !call.lost() &&
+                       (backend.has_features() || !backend.connected());
+  sent_lone_ = sent_lone_ || (is_lone && !is_last);
   if (tag_.empty()) {
     tag_ = encode_command({"TAG", nodes_.tag_name, session_name()});
     tag_[1] = '5';  // the last two words are each write's own
@@ -160,23 +169,6 @@ std::string_view Delivery::tag_of(const NodeCall& call, const Backend& backend) 
   }
   char* const words = tag_.data() + tag_.size() - 2 * kNumberWordBytes;
   return {tag_.data(), put_number_word(put_number_word(words, call.number), is_lone ? 0 : first)};
-}
-
-inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
-  if (call.use > LinkUse::kNone) return links_.to(node, call.use);
-  if (links_.are_needed() && call.use == LinkUse::kAny) {
-    return links_.to(node, call.at_nearest ? LinkUse::kReads : LinkUse::kCommands);
-  }
-  SharedLinks& shared = call.use == LinkUse::kAny ? links_.shared() : nodes_.links;
-  const LinkKind kind = links_.kind(reads_nearest() && !call.at_nearest ? Lane::kReads : lane_);
-  if (!call.apart() && !detours_) return shared.usual(node, kind, client_.id());
-  LinkPool& pool = shared.pool(node, kind);
-  // Behind late readers, any command may have to wait for other clients.
-  const bool blocks = call.blocks() || client_.clients().memory().has_late_readers();
-  if (!detours_ || call.blocks()) return pool.choose(blocks);
-  Backend*& detour = detour_[&pool];
-  if (detour == nullptr) detour = &pool.choose(blocks);
-  return *detour;
 }
 
 // Subscribers must not get this message before those that were published at another node.
@@ -218,7 +210,7 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
     call.why = errors::kNotServed;
     return false;
   }
-  Backend& backend = link_for(call, *node);
+  Backend& backend = links_.to(*node, call.at_nearest ? LinkUse::kReads : call.use);
   if (!backend.may_send(now_)) {
     if (to_coordinator) topology.try_coordinator({});
     call.why = std::string(kUnreachableNode) + node->address + ": it cannot be reached";
@@ -226,7 +218,6 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   }
   call.hint.clear();
   if (call.publishes) fence(backend, *node);
-  call.owner = is_named_ ? client_.id() : 0;
   if (call.before != 0) [[unlikely]] {
     const uint64_t first = std::min(replies_.first()->next_number, call.before);
     backend.send(call, bytes, call.refused == RefusalKind::kAsk,
@@ -235,7 +226,6 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
   } else {
     backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call, backend));
   }
-  if (!is_named_ && backend.turns_away()) sent_unnamed_ = true;
   last_sent_ = &backend;
   call.sent_at = now_;
   call.suspicion = Suspicion::kNone;
@@ -245,10 +235,11 @@ bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
 
 void Delivery::send(NodeCall& call, std::string_view bytes) {
   slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
-  call.at_nearest = reads_nearest() && call.read_only() && call.command != nullptr;
+  call.at_nearest = reads_nearest_ && call.read_only() && call.command != nullptr &&
+                    call.use == LinkUse::kCommands;
   if (try_send(call, bytes)) return;
   if (call.watched()) return refuse_watched(call, std::string(call.why));
-  call.bytes = keep_bytes(bytes);
+  call.keep_bytes(bytes);
   if (call.at_nearest) return send_to_primary(call, true);
   wait_for_retry(call, RefusalKind::kLater, std::string(call.why));
   nodes_.refresh_map();
@@ -288,7 +279,7 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
       unwatched_holds_ = 0;
     }
   }
-  const uint64_t of_this = replies_.take_piece(call, piece);
+  const uint64_t of_this = replies_.take_piece(call, piece, done);
   constexpr uint64_t kRecentAnswers = 16;
   answer_bytes_ += piece.size() / kRecentAnswers;
   if (done) {
@@ -304,6 +295,7 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
   // A burst of small replies is checked once, at its end.
   const uint64_t kept = client_.output.unsent_bytes() + replies_.memory();
   if (in_flight_ == 0 || kept >= ClientMemory::kBehindBytes) replies_.check_limit(of_this);
+  if (kept >= ClientMemory::kBehindBytes) owner_.on_behind();
 }
 
 void Delivery::record(const NodeCall& call) {
@@ -320,7 +312,6 @@ inline void Delivery::settle(NodeCall& call) {
     note_overtaking(call);
   }
   record(call);
-  call.bytes.reset();
   Fanout* const fanout = call.part_of;
   replies_.finish(call);
   if (fanout != nullptr && --fanout->left == 0) owner_.on_all_parts(*fanout);
@@ -377,11 +368,7 @@ void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view
   HF_ASSERT(call.backend == nullptr && !call.done());
   const MonoTime now = nodes_.clock().mono();
   const bool waited = call.apart() && now - call.sent_at > kTakenTime;
-  if (kind == RefusalKind::kApart) {
-    call.refused_at = {};
-  } else if (call.refused_at == MonoTime() || waited) {
-    call.refused_at = now;
-  }
+  if (call.refused_at == MonoTime() || waited) call.refused_at = now;
   replies_.forget(call);
   call.refused = kind;
   call.at_nearest = false;
@@ -406,10 +393,7 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
   HF_ASSERT(call.error != CallError::kAfterRun);  // G5
   --in_flight_;
   if (client_.closing()) return;
-  if (call.at_nearest && refusal.kind != RefusalKind::kApart) {
-    return send_to_primary(call, line.starts_with(kUnreachableNode));
-  }
-  if (call.at_nearest) ++nodes_.context.stats.sent_to_primary;
+  if (call.at_nearest) return send_to_primary(call, line.starts_with(kUnreachableNode));
   // The home of a request over several shards refuses it when another of its nodes is replaced.
   if (call.apart() && refusal.kind == RefusalKind::kLater && has_held_too_often(call)) {
     return end_held(call);
@@ -426,9 +410,6 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
     nodes_.moved(refusal.slot, refusal.address);
   } else if (refusal.kind == RefusalKind::kAsk) {
     ++stats.asked;
-  } else if (refusal.kind == RefusalKind::kApart) {
-    ++stats.sent_apart;
-    call.pace = std::max(call.pace, Pace::kTurnedAway);
   } else {
     nodes_.refresh_map();
   }
@@ -464,7 +445,7 @@ void Delivery::on_lost(NodeCall& call) {
 // carried out, the node gives its remembered answer. If not, the node remembers the failure, so a
 // late copy cannot run, and the client is answered as if a watched key had changed.
 void Delivery::ask_outcome(NodeCall& call) {
-  call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key, "never"}));
+  call.keep_bytes(encode_command({"EXPIRE", watched_key, "never"}));
   call.preludes = 0;
   call.runs = CallScripts::kNone;
   call.watching = Watching::kAsksOutcome;
@@ -566,8 +547,7 @@ bool Delivery::may_retry_at_once() const {
   return std::ranges::all_of(waiting_, [](const NodeCall* call) {
     const bool redirected =
         call->refused == RefusalKind::kMoved || call->refused == RefusalKind::kAsk;
-    return (redirected && call->attempts < kMostRedirects) ||
-           call->refused == RefusalKind::kApart || call->overtaken || call->fails_fast;
+    return (redirected && call->attempts < kMostRedirects) || call->overtaken || call->fails_fast;
   });
 }
 
@@ -583,13 +563,11 @@ void Delivery::give_up(NodeCall& call) {
 
 // False: it still has to wait.
 bool Delivery::resend(NodeCall& call, MonoTime now) {
-  const bool turned_away = call.refused == RefusalKind::kApart;
   const Duration limit = from_ms(nodes_.options().gateway_retry_ms);
   // Even with no time for retries, a read gets from the nearest copy to the primary.
-  const bool has_time = now - call.refused_at <= limit || (reads_nearest() && call.attempts == 0 &&
+  const bool has_time = now - call.refused_at <= limit || (reads_nearest_ && call.attempts == 0 &&
                                                            call.refused == RefusalKind::kMoved);
-  const bool is_late = !turned_away && (call.fails_fast || !has_time);
-  if (call.overtaken || is_late) {
+  if (call.overtaken || call.fails_fast || !has_time) {
     if (call.lost()) {
       close_unknown("nobody could be asked in time");
     } else {
@@ -600,19 +578,16 @@ bool Delivery::resend(NodeCall& call, MonoTime now) {
   // A WATCH whose transaction is over would spoil the next one on its connection.
   if (call.watching == Watching::kBegins && !links_.watch.is_on()) links_.unwatch_later();
   ++call.attempts;
-  if (!turned_away) ++nodes_.context.stats.retries;
-  WireBytes bytes = std::move(call.bytes);
+  ++nodes_.context.stats.retries;
+  std::string wire = std::move(call.wire);
+  const std::string_view bytes = std::string_view(wire).substr(call.head_bytes);
   std::string why = call.why, shorter;
   if (call.blocks() && call.command != nullptr) {
-    shorter = with_time_left(*call.command, bytes.view(), (now - call.sent_at) / 1ms);
+    shorter = with_time_left(*call.command, bytes, (now - call.sent_at) / 1ms);
   }
-  if (try_send(call, shorter.empty() ? bytes.view() : shorter)) return true;
-  call.bytes = std::move(bytes);
-  if (turned_away) {
-    call.refused_at = now;
-  } else {
-    call.why = std::move(why);  // The node's own reason says more.
-  }
+  if (try_send(call, shorter.empty() ? bytes : shorter)) return true;
+  call.wire = std::move(wire);
+  call.why = std::move(why);  // The node's own reason says more.
   call.refused = RefusalKind::kLater;
   call.hint.clear();
   return false;
@@ -640,8 +615,7 @@ void Delivery::retry(MonoTime now) {
   std::vector<NodeCall*> calls = std::exchange(waiting_, {});
   std::ranges::sort(calls, {}, &NodeCall::sequence);
   if (!mutant(Mutant::kRereadBehindWrite)) guard_reads(calls);
-  detours_ = std::ranges::count(calls, Pace::kTurnedAway, &NodeCall::pace) > 0;
-  is_named_ = is_named_ || calls.size() > 1;
+  may_be_lone_ = may_be_lone_ && calls.size() == 1;
   // Of one slot, all go to one connection, or those behind wait.
   const std::string nowhere = "-";
   std::map<SlotId, std::string> sent;
@@ -663,8 +637,6 @@ void Delivery::retry(MonoTime now) {
     }
     if (client_.closing()) break;
   }
-  detours_ = false;
-  detour_.clear();
   waiting_.insert(waiting_.end(), kept.begin(), kept.end());
   if (!waiting_.empty()) return;
   alone_ = true;  // Some may have gone to other nodes than new ones would.

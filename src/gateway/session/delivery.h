@@ -6,7 +6,7 @@
 //    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
 //    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
 //    write. A script may use undeclared keys, so it is in flight only with commands of its own
-//    slot. Reads in a lane for reads are never in flight together with other commands.
+//    slot. Reads at the nearest copies are never in flight together with other commands.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -42,6 +42,7 @@ class Delivery final : public ReplySink {
     virtual void on_all_parts(Fanout& fanout) = 0;  // have been answered
     // Nothing is in flight. Either all is answered, or some calls wait for retry().
     virtual void on_landed() = 0;
+    virtual void on_behind() = 0;         // Many bytes of replies wait for the client.
     virtual void on_login_refused() = 0;  // by a node, which had accepted it before
 
    protected:
@@ -61,20 +62,17 @@ class Delivery final : public ReplySink {
   // For any command. `last`: no input follows it yet.
   bool takes_more(bool last) {
     if (idle()) return begin_burst(last);
-    return !sent_unnamed_ || wait_for_unnamed();
+    return !sent_lone_ || wait_for_lone();
   }
   bool is_alone() {
     run_alone();
     return !alone_;
   }
-  // `best`: the lane that suits the command. It follows the commands that are on their way if their
-  // lane can carry it, which saves a wait.
-  bool choose_lane(Lane best, bool last = true) {
-    only_reads_ = only_reads_ && best != Lane::kMixed;
-    if (!idle()) return lane_ == Lane::kMixed || stays_in_lane(best);
-    // A write would have to wait for the reads before it, so a pipeline is judged by the last one.
-    lane_ = best == Lane::kReads && !last && !only_reads_ ? Lane::kMixed : best;
-    only_reads_ = best != Lane::kMixed;
+  // `nearest`: the command suits the nearest copy. It follows those that are on their way to a
+  // primary all the same, which saves a wait.
+  bool choose_copy(bool nearest) {
+    if (!idle()) return !reads_nearest_ || stays_at_nearest(nearest);
+    reads_nearest_ = nearest;
     nearest_generation_ = nodes_.nearest.generation();
     return true;
   }
@@ -123,17 +121,15 @@ class Delivery final : public ReplySink {
 
   bool begin_burst(bool last) {
     request_bytes_ = 0;
-    sent_unnamed_ = roams_ = false;
-    is_named_ = overlaps_ || !last;
+    sent_lone_ = roams_ = false;
+    may_be_lone_ = last && !overlaps_;
     return true;
   }
-  bool wait_for_unnamed();
+  bool wait_for_lone();
   bool keeps_slot(int slot, bool roams);
-  bool stays_in_lane(Lane best);
-  bool reads_nearest() const { return lane_ == Lane::kNearestReads; }
+  bool stays_at_nearest(bool nearest);
   GatewayNode* node_for(const NodeCall& call);
   void send_to_primary(NodeCall& call, bool is_unreachable);
-  Backend& link_for(const NodeCall& call, GatewayNode& node);
   bool try_send(NodeCall& call, std::string_view bytes);
   void fence(Backend& backend, GatewayNode& node);
   std::string session_name() const { return std::to_string(series_.session_of(client_.id())); }
@@ -165,7 +161,7 @@ class Delivery final : public ReplySink {
   size_t in_flight_ = 0;              // calls at backends
   std::vector<NodeCall*> waiting_;    // refused or lost ones
   bool alone_ = false;                // The next command waits until all is answered.
-  bool throttled_ = false;            // It waits for room on a connection.
+  bool throttled_ = false;            // It waits for room at a node.
   uint64_t request_bytes_ = 0;        // since nothing was in flight
   uint64_t answer_bytes_ = 64 << 10;  // of recent answers, on average; at first a cautious guess
 
@@ -178,18 +174,14 @@ class Delivery final : public ReplySink {
   WriteSeries::Series series_ = nodes_.series.take();
   std::string tag_;  // see tag_of()
 
-  Lane lane_ = Lane::kMixed;  // of all calls since it was last idle
-  bool only_reads_ = false;   // All these calls are reads.
+  bool reads_nearest_ = false;  // with all calls since it was last idle
   uint64_t nearest_generation_ = 0;
   int slot_in_flight_ = -1;  // of all calls since it was last idle; -1: they have several
   bool roams_ = false;       // One of these calls may use keys that it has not declared.
-  // A node can turn a pipeline away in order only if it is told whose commands those are. That
-  // costs a command, so a client is not named while it sends one request at a time.
-  bool is_named_ = false, sent_unnamed_ = false;
-  bool overlaps_ = false;  // It has sent a request behind an unnamed one.
-  // Within retry(): the calls were turned away, and take one connection of each pool.
-  bool detours_ = false;
-  std::map<const LinkPool*, Backend*> detour_;
+  // Nothing may follow a lone write before its answer (gateway_link.cc). That would cost a round
+  // trip, so a write is lone only while its client sends one request at a time.
+  bool may_be_lone_ = false, sent_lone_ = false;
+  bool overlaps_ = false;  // It has sent a request behind a lone write.
   const Backend* last_sent_ = nullptr;
   Nodes::MessageWay published_at_;
 };

@@ -65,7 +65,19 @@ void Fanouts::ask_all(Fanout& fanout, bool fails_fast) {
   for (const SlotId slot : nodes_.topology.slots_of_all()) {
     add_part(fanout, slot).fails_fast = fails_fast;
   }
+  if (fanout.plan.every_copy) add_replicas(fanout);
   for (NodeCall* part : fanout.parts) delivery_.send(*part, fanout.request);
+}
+
+void Fanouts::add_replicas(Fanout& fanout) {
+  fanout.needed = fanout.parts.size();
+  for (const NodeRecord& record : nodes_.topology.map().nodes) {
+    if (record.resp_address.empty() || record.state != NodeState::kUp) continue;
+    if (nodes_.topology.node(record.resp_address).primary) continue;
+    NodeCall& part = add_part(fanout, nodes_.topology.any_slot());
+    part.hint = record.resp_address;
+    part.fails_fast = true;
+  }
 }
 
 // Each node is asked for those that it has, as far as is known. It says which it has not (G7).
@@ -103,6 +115,11 @@ void Fanouts::on_all_parts(Fanout& fanout) {
   HF_ASSERT(std::ranges::all_of(fanout.parts, &NodeCall::done));
   NodeCall& whole = *fanout.whole;
   whole.answered_at = fanout.parts.back()->answered_at;
+  for (size_t i = fanout.parts.size(); i-- > fanout.needed;) {
+    if (!fanout.parts[i]->failed()) continue;
+    free_part(*fanout.parts[i]);
+    fanout.parts.erase(fanout.parts.begin() + static_cast<ptrdiff_t>(i));
+  }
   std::vector<std::string_view> answers;
   for (const NodeCall* each : fanout.parts) answers.emplace_back(each->reply);
   std::vector<SlotRange> elsewhere;
@@ -136,15 +153,17 @@ void Fanouts::on_all_parts(Fanout& fanout) {
       verdict.error.empty() ? merge(fanout, answers) : std::string(verdict.error);
   free_parts(fanout);
   delivery_.record(whole);
-  replies_.take_piece(whole, reply);
+  replies_.take_piece(whole, reply, true);
   replies_.finish(whole);
 }
 
+void Fanouts::free_part(NodeCall& part) {
+  replies_.forget(part);
+  nodes_.context.calls.give_back(&part);
+}
+
 void Fanouts::free_parts(Fanout& fanout) {
-  for (NodeCall* part : std::exchange(fanout.parts, {})) {
-    replies_.forget(*part);
-    nodes_.context.calls.give_back(part);
-  }
+  for (NodeCall* part : std::exchange(fanout.parts, {})) free_part(*part);
 }
 
 std::string Fanouts::merge(const Fanout& fanout, std::span<const std::string_view> answers) {

@@ -31,6 +31,8 @@ class Fanouts {
 
  private:
   std::string merge(const Fanout& fanout, std::span<const std::string_view> answers);
+  void add_replicas(Fanout& fanout);
+  void free_part(NodeCall& part);
   void free_parts(Fanout& fanout);
 
   Nodes& nodes_;

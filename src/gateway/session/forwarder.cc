@@ -121,10 +121,10 @@ bool Forwarder::to_slot(SlotId slot, bool keyed, const ClientRequest& request) {
   return true;
 }
 
-// A request over several shards takes several round trips, for which other clients must not wait.
-// It runs alone, because the client's other commands may go to any of those shards.
+// A request over several shards runs alone, because the client's other commands may go to any of
+// those shards.
 bool Forwarder::to_home(SlotId slot, const ClientRequest& request) {
-  if (!delivery_.is_alone() || !delivery_.choose_lane(Lane::kMixed)) return false;
+  if (!delivery_.is_alone() || !delivery_.choose_copy(false)) return false;
   const bool writes = request.plan->writes;
   NodeCall& call = delivery_.take_call();
   call.pace = Pace::kLong;

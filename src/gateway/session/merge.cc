@@ -229,6 +229,26 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
   }
 }
 
+std::string merge_logs(std::span<const std::string_view> parts, size_t count) {
+  std::vector<std::pair<int64_t, std::string_view>> entries;  // each with its time
+  for (const std::string_view part : parts) {
+    ReplyCursor list(part);
+    ReplyElement element;
+    if (!list.next(&element) || element.is_error()) return std::string(part);
+    for (std::string_view entry; !(entry = list.next_whole()).empty();) {
+      ReplyCursor fields(entry);
+      for (int i = 0; i < 3; ++i) fields.next(&element);  // the array, the ID and the time
+      entries.emplace_back(number_of(element.text), entry);
+    }
+  }
+  std::ranges::stable_sort(entries, std::greater(), [](const auto& each) { return each.first; });
+  entries.resize(std::min(entries.size(), count));
+  std::string out;
+  append_header(&out, '*', entries.size());
+  for (const auto& [time, entry] : entries) out.append(entry);
+  return out;
+}
+
 std::string text_reply(const std::string& text, int protocol) {
   return protocol == 3 ? fmt::format("={}\r\ntxt:{}\r\n", text.size() + 4, text)
                        : fmt::format("${}\r\n{}\r\n", text.size(), text);

@@ -20,6 +20,9 @@ namespace holdfast {
 std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
                           std::span<const uint32_t> order, Random& random);
 
+// The newest `count` entries of several slow logs, the newest first.
+std::string merge_logs(std::span<const std::string_view> parts, size_t count);
+
 // Of a node that was asked for some slots (WITHIN): its answer without what is in front of it, the
 // slots that it does not have, which come to those of `elsewhere`. Anything else stays what it is.
 std::string_view answer_within(std::string_view answer, std::vector<SlotRange>* elsewhere);

@@ -19,8 +19,8 @@ std::vector<std::string_view> keys_of(const NodeCall& call) {
   std::vector<FoundKey> found;
   size_t at = 0;
   ParserLimits limits;
-  limits.max_bulk_bytes = SendQueue::kMaxBytes;
-  if (parser.parse(call.bytes.view(), &at, &args, limits) != RequestParser::Outcome::kCommand ||
+  limits.max_bulk_bytes = call.bytes().size();
+  if (parser.parse(call.bytes(), &at, &args, limits) != RequestParser::Outcome::kCommand ||
       !find_keys(call.command->spec, args, &found)) {
     return keys;
   }

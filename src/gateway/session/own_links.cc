@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/assert.h"
 #include "resp/front.h"
 #include "resp/protocol/append_command.h"
 
@@ -12,7 +11,7 @@ namespace holdfast {
 namespace {
 
 bool carries_commands(LinkUse use) {
-  return use == LinkUse::kCommands || use == LinkUse::kReads || use == LinkUse::kItselfInDatabase;
+  return use <= LinkUse::kReads || use == LinkUse::kItselfInDatabase;
 }
 
 bool has_clients_protocol(LinkUse use) {
@@ -21,13 +20,8 @@ bool has_clients_protocol(LinkUse use) {
 
 }  // namespace
 
-// A client may leave in the middle of a watch.
 OwnLinks::~OwnLinks() {
-  std::erase_if(
-      links_, [](const Link& link) { return !link.is_borrowed || link.backend->unanswered() > 0; });
-  if (links_.empty() || !may_share()) return;
-  unwatch_everywhere();
-  give_back();
+  for (Link& link : links_) nodes_.finish_writes(std::move(link.backend));
 }
 
 bool OwnLinks::has_nodes_user() const {
@@ -37,6 +31,7 @@ bool OwnLinks::has_nodes_user() const {
 BackendOptions OwnLinks::options(int protocol) const {
   BackendOptions how;
   how.protocol = protocol;
+  how.client = &client_;
   if (has_user()) {
     how.user = user_;
     how.password = password_;
@@ -48,17 +43,27 @@ BackendOptions OwnLinks::options(int protocol) const {
 }
 
 Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
-  HF_ASSERT(use > LinkUse::kNone);
   for (const Link& link : links_) {
-    if (link.node == &node && link.use == use) return *link.backend;
+    if (link.node != &node || link.use != use) continue;
+    if (!carries_commands(use) || link.backend->database() == client_.settings.db) {
+      return *link.backend;
+    }
   }
+  return add(node, use);
+}
+
+Backend& OwnLinks::add(GatewayNode& node, LinkUse use) {
   BackendOptions how = options(has_clients_protocol(use) ? client_.reply.protocol() : 2);
+  if (carries_commands(use)) how.database = client_.settings.db;
   how.takes_probes = has_clients_protocol(use);
   how.on_push = [this](std::string_view frame, uint64_t answered) {
     owner_.on_push(frame, answered);
   };
   how.on_ready = how.on_break = [this] { owner_.on_link_settled(); };
-  if (use == LinkUse::kLogin) {
+  if (use == LinkUse::kNone) {
+    how.login = BackendOptions::Login::kGateway;
+    how.answers_refusal = false;
+  } else if (use == LinkUse::kLogin) {
     how.password.clear();
     how.login = BackendOptions::Login::kNone;
   } else if (use == LinkUse::kItself) {
@@ -66,15 +71,14 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
     how.answers_refusal = true;
   } else if (use == LinkUse::kItselfInDatabase) {
     how.login = BackendOptions::Login::kItself;
-    how.database = client_.settings.db;
   } else if (use == LinkUse::kReads) {
-    how.database = client_.settings.db;
     how.reads_replicas = true;
     how.answers_refusal = false;  // The primary may know the user.
   } else if (use == LinkUse::kMonitor) {
     how.setup = encode_command({"MONITOR"});
   } else if (use == LinkUse::kCommands) {  // G6
-    how.database = client_.settings.db;
+    how.may_be_silent = false;
+    how.answers_refusal = how.answers_refusal && have_state();
     how.setup = tracking_command();
     how.on_ready = [this] {
       if (!confirming) forget_caches();  // Until now the node could not tell.
@@ -86,21 +90,9 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
       owner_.on_link_settled();
     };
   }
-  const bool borrows = use == LinkUse::kCommands && watch.is_on() && may_share();
-  std::unique_ptr<Backend> backend = borrows ? shared().take_spare(node, kind()) : nullptr;
-  if (backend != nullptr) {
-    backend->call_back(how);
-  } else {
-    backend = std::make_unique<Backend>(nodes_.context, node.address, std::move(how));
-  }
-  return *links_.emplace_back(Link{&node, use, borrows, std::move(backend)}).backend;
-}
-
-void OwnLinks::give_back() {
-  for (Link& link : links_) {
-    if (link.is_borrowed) shared().keep_spare(*link.node, std::move(link.backend));
-  }
-  std::erase_if(links_, [](const Link& link) { return link.backend == nullptr; });
+  auto backend = std::make_unique<Backend>(nodes_.context, node.address, std::move(how));
+  backend->want_read(reads_);
+  return *links_.emplace_back(Link{&node, use, std::move(backend)}).backend;
 }
 
 void OwnLinks::drop_if(const std::function<bool(const Link&)>& which) {
@@ -115,6 +107,26 @@ void OwnLinks::drop(LinkUse use) {
   drop_if([use](const Link& link) { return link.use == use; });
 }
 
+void OwnLinks::drop_other_databases() {
+  drop_if([this](const Link& link) {
+    return carries_commands(link.use) && link.backend->database() != client_.settings.db;
+  });
+}
+
+// A gateway without the key cannot log in again once a shared user's password has changed.
+void OwnLinks::drop_idle(MonoTime now) {
+  const SharedState& shared = client_.front.access().shared();
+  if (have_state() || client_.monitor || (shared.key.empty() && !shared.users.empty())) return;
+  drop_if([now](const Link& link) {
+    return link.backend->unanswered() == 0 && now - link.backend->heard_at() > NodeLink::kIdleTime;
+  });
+}
+
+void OwnLinks::want_read(bool on) {
+  if (std::exchange(reads_, on) == on) return;
+  for (const Link& link : links_) link.backend->want_read(on);
+}
+
 void OwnLinks::drop_all() {
   watch.lost = watch.is_on();
   if (!links_.empty()) forget_caches();
@@ -122,25 +134,22 @@ void OwnLinks::drop_all() {
 }
 
 bool OwnLinks::are_settled() const {
-  return std::ranges::all_of(
-      links_, [](const Link& link) { return link.backend->connected() || link.backend->closed(); });
+  return std::ranges::all_of(links_, [now = nodes_.clock().mono()](const Link& link) {
+    return link.backend->connected() || link.backend->closed() || link.backend->silent_for(0s, now);
+  });
 }
 
 void OwnLinks::set_user(std::string_view user, std::string_view password) {
   if (user != user_ || password != password_) drop_all();
   user_ = user;
   password_ = password;
-  const bool is_shared = has_user() && !has_nodes_user() && nodes_.options().resp_shared_users &&
-                         client_.front.access().shared().users.contains(user_);
-  of_user_ = is_shared ? nodes_.links_of(user_, password_) : nullptr;
 }
 
 void OwnLinks::enter_database(int database) {
   client_.settings.db = database;
+  if (!have_state()) return;
   const size_t before = links_.size();
-  drop_if([database](const Link& link) {
-    return carries_commands(link.use) && link.backend->database() != database;
-  });
+  drop_other_databases();
   if (links_.size() != before) forget_caches();
 }
 
@@ -149,6 +158,10 @@ void OwnLinks::protocol_changed() {
   for (const Link& link : links_) {
     if (has_clients_protocol(link.use)) link.backend->change_protocol(client_.reply.protocol());
   }
+}
+
+void OwnLinks::name_changed() {
+  for (const Link& link : links_) link.backend->client_renamed();
 }
 
 // A user may lack the right to UNWATCH. An empty transaction ends a watch too, even if it is
@@ -160,7 +173,7 @@ void OwnLinks::unwatch_everywhere() {
       !(has_user() && has_nodes_user()) &&
       client_.user->check(*client_.clients().commands().find(name), {&name, 1}).allowed();
   for (const Link& link : links_) {
-    if (link.use != LinkUse::kCommands || link.backend->closed()) continue;
+    if (!std::exchange(link.backend->may_watch, false) || link.backend->closed()) continue;
     if (!may_unwatch) link.backend->ask(encode_command({"MULTI"}), {});
     link.backend->ask(encode_command({may_unwatch ? "UNWATCH" : "EXEC"}), {});
   }

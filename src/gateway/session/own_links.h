@@ -5,8 +5,7 @@
 //    its greeting, so that it survives a failover. What cannot survive is made known: the watch
 //    counts as spoiled, and the client is told to forget its cache.
 //
-// The clients of a shared user share their connections, and a watch only borrows one. Any other
-// user may get a new password at the nodes unseen, so its clients keep the connections they have.
+// A connection without such state is closed when it has long been idle, and made again on demand.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -58,17 +57,19 @@ class OwnLinks {
   // While this is set, a connection that comes up does not tell the client to forget its cache.
   bool confirming = false;
 
-  bool are_needed() const { return watch.is_on() || !may_share(); }
-  // The connections for the client's commands while it needs none of its own.
-  SharedLinks& shared() const { return of_user_ != nullptr ? *of_user_ : nodes_.links; }
-  LinkKind kind(Lane lane = Lane::kMixed) const {
-    return {client_.reply.protocol(), client_.settings.db, lane};
+  // The connections have state that only the nodes can check or keep.
+  bool have_state() const {
+    return watch.is_on() || client_.tracking != nullptr || (has_user() && has_nodes_user());
   }
   Backend& to(GatewayNode& node, LinkUse use = LinkUse::kCommands);
   // For a connection as the client's user.
   BackendOptions options(int protocol) const;
   void drop_all();
   void drop(LinkUse use);
+  void drop_other_databases();
+  void drop_idle(MonoTime now);
+  // Backend::want_read() for all that there are.
+  void want_read(bool on);
   bool are_settled() const;
 
   // The client's user; empty if it is the gateway's own.
@@ -81,12 +82,12 @@ class OwnLinks {
 
   void enter_database(int database);
   void protocol_changed();
+  void name_changed();
   // EXEC ends a watch only at its own node. The others are told by unwatch_if_due().
   void unwatch_later() { unwatches_ = true; }
   // REQUIRES: all of the client's commands are answered.
   void unwatch_if_due() {
     if (unwatches_) unwatch_everywhere();
-    if (!links_.empty() && !are_needed()) give_back();
   }
 
   // The command that makes a new connection track as this client has asked; empty if it does not.
@@ -100,12 +101,10 @@ class OwnLinks {
   struct Link {
     GatewayNode* node;
     LinkUse use;
-    bool is_borrowed;  // It was taken for a watch, and has no other state at its node.
     std::unique_ptr<Backend> backend;
   };
 
-  bool may_share() const { return client_.tracking == nullptr && (!has_user() || of_user_); }
-  void give_back();
+  Backend& add(GatewayNode& node, LinkUse use);
   void drop_if(const std::function<bool(const Link&)>& which);
   void unwatch_everywhere();
 
@@ -113,10 +112,10 @@ class OwnLinks {
   Nodes& nodes_;
   Owner& owner_;
   std::string user_, password_;
-  std::shared_ptr<SharedLinks> of_user_;  // null unless the user is named and shared
   std::vector<Link> links_;
   std::vector<std::unique_ptr<Backend>> dropped_;  // They may be in the middle of a callback.
   bool unwatches_ = false;
+  bool reads_ = true;
   Lifetime lifetime_;
 };
 

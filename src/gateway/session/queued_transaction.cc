@@ -53,7 +53,6 @@ void QueuedTransaction::watch(CommandArgs keys) {
   for (const auto& [slot, words] : by_slot) {
     NodeCall& part = fanouts_.add_part(fanout, slot);
     part.watching = Watching::kBegins;
-    part.use = LinkUse::kCommands;  // even if it is sent again after the watch has ended
     // The number tells the node who watches, for a home that asks it later.
     if (topology.spans_shards) delivery_.number_watch(part);
   }
@@ -203,7 +202,7 @@ void QueuedTransaction::send(const Queue& queue, bool spans, std::string* result
     links_.unwatch_later();
   }
   unit.append(queue.bytes);
-  // Others may share the connection, so the transaction leaves it in the database that it was in.
+  // Whatever becomes of the transaction, its connection stays in the database that it was in.
   if (queue.selected >= 0) unit += encode_command({"SELECT", std::to_string(client_.settings.db)});
   unit.append(kExec);
 

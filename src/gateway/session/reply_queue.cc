@@ -12,13 +12,10 @@ std::string error_code(std::string_view error) {
   return std::string(error.substr(0, std::min(error.find_first_of(" \r"), kMost)));
 }
 
-// A command that waits at a node must not take anything for a client that has left.
 ReplyQueue::~ReplyQueue() {
   const auto free_one = [this](NodeCall* call) {
-    const Backend* backend = call->backend;
-    if (backend == nullptr) return nodes_.context.calls.give_back(call);
+    if (call->backend == nullptr) return nodes_.context.calls.give_back(call);
     Backend::abandon(*call);
-    if (call->blocks()) nodes_.drop_pooled(*backend);
   };
   while (first_ != nullptr) {
     NodeCall* call = std::exchange(first_, first_->next_of_session);
@@ -56,10 +53,19 @@ void ReplyQueue::keep(std::string_view whole) {
   append(call);
 }
 
-uint64_t ReplyQueue::take_piece(NodeCall& call, std::string_view piece) {
+uint64_t ReplyQueue::take_piece(NodeCall& call, std::string_view piece, bool is_last) {
+  constexpr size_t kMaxKeptBytes = 1 << 20;
   Output& output = client_.output;
-  if (&call == first_ && !call.silent) {
-    if (!call.streamed()) reply_start_ = output.position();
+  const auto is_long = [&] {
+    const bool begins_string = call.reply.empty() && piece.starts_with('$');
+    return (begins_string ? leading_number(piece.substr(1)) : call.reply.size()) >= kMaxKeptBytes;
+  };
+  if (&call == first_ && !call.silent && (is_last || call.streamed() || is_long())) {
+    if (!call.streamed()) {
+      reply_start_ = output.position();
+      output.append(call.reply);
+      forget(call);
+    }
     call.progress = ReplyProgress::kStreamed;
     output.append(piece);
     client_.flush_soon();
@@ -105,11 +111,6 @@ void ReplyQueue::advance() {
   }
   if (!pushes_.empty() && holds_pushes_ == 0 && (first_ == nullptr || !first_->streamed())) {
     output.append(std::exchange(pushes_, {}));
-  }
-  if (first_ != nullptr && !first_->silent && !first_->reply.empty()) {  // It has begun to come.
-    const std::string begun = first_->reply;
-    forget(*first_);
-    take_piece(*first_, begun);
   }
   client_.flush_soon();
 }

@@ -3,8 +3,8 @@
 // G1 Replies leave in the order of the requests, however many nodes they come from, and a push
 //    never comes in the middle of one.
 //
-// The queue owns the calls that are in it. The reply at its head goes to the client piece by piece;
-// the others are kept until their turn.
+// The queue owns the calls that are in it. A reply is kept until it is whole and has its turn, so
+// that it can be asked for again. Only a very long one goes to the client piece by piece.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -58,7 +58,7 @@ class ReplyQueue {
     last_ = &call;
   }
   // Returns how many bytes of this reply are here, for check_limit().
-  uint64_t take_piece(NodeCall& call, std::string_view piece);
+  uint64_t take_piece(NodeCall& call, std::string_view piece, bool is_last);
   // What has come of the reply is dropped.
   void forget(NodeCall& call);
   // The reply is whole. Unless the call is a part of another, it may be freed.

@@ -75,16 +75,15 @@ const Command* GatewaySession::at_own_port(const Command* command, CommandArgs* 
 }
 
 // Only a primary tells of changes, so a client that caches or watches reads there.
-inline Lane GatewaySession::lane_for(const ClientRequest& request) const {
+inline bool GatewaySession::suits_nearest(const ClientRequest& request) const {
   if (!request.command->suits_replicas || request.plan->route == CommandRoute::kHere ||
       request.queued || request.traced || tracking != nullptr || links.watch.is_on() ||
       !nodes.are_holdfast()) {
-    return Lane::kMixed;
+    return false;
   }
   const bool has_no_shard =
       !nodes.topology.unsharded && request.command->has(kNoMandatoryKeys) && request.args[2] == "0";
-  if (wants_nearest() && !has_no_shard) return Lane::kNearestReads;
-  return links.are_needed() ? Lane::kMixed : Lane::kReads;
+  return wants_nearest() && !has_no_shard;
 }
 
 // `request` has only `raw` and `last` so far.
@@ -117,8 +116,7 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
     if (const Verdict verdict = admit_unusual(request); verdict != Verdict::kGoes) return verdict;
   }
   const bool moved = generation_ != topology.generation();
-  if (!delivery.takes_more(request.last) ||
-      !delivery.choose_lane(lane_for(request), request.last)) {
+  if (!delivery.takes_more(request.last) || !delivery.choose_copy(suits_nearest(request))) {
     return Verdict::kLater;
   }
   if (((request.plan->alone && !request.queued) || moved) && !delivery.is_alone())
@@ -246,7 +244,7 @@ bool GatewaySession::execute(CommandArgs words, std::string_view raw) {
     return steps.begin(run_in_steps(std::move(request)));
   }
   if (!hand_on(request)) return false;
-  ++front.stats().commands_processed;
+  note_done(request);
   return true;
 }
 
@@ -254,7 +252,7 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
   const std::string raw(request.raw);  // The client's buffer may move.
   std::vector<std::string_view> words;
   size_t parsed = 0;
-  RequestParser().parse(raw, &parsed, &words, {SendQueue::kMaxBytes, true});
+  RequestParser().parse(raw, &parsed, &words, {raw.size(), true});
   HF_ASSERT(parsed == raw.size());
   request.raw = raw;
   request.args = CommandArgs(words).subspan(request.traced ? 1 : 0);
@@ -264,9 +262,9 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
   }
   if (request.plan->script == ScriptUse::kBySha && request.scripts.empty()) {
     co_await find_script(*this, request, request.args[1]);
-    if (!note_script(*this, request) && lane_for(request) == Lane::kNearestReads) {
+    if (!note_script(*this, request) && suits_nearest(request)) {
       co_await all_answered();
-      delivery.choose_lane(Lane::kMixed);  // A replica may still have a script that was flushed.
+      delivery.choose_copy(false);  // A replica may still have a script that was flushed.
     }
   }
   if (has_handler(request)) {
@@ -274,7 +272,33 @@ Async<> GatewaySession::run_in_steps(ClientRequest request) {
   } else {
     co_await forward(request);
   }
+  note_done(request);
+}
+
+// What no node has seen is shown at the hub, so that MONITOR has it among the client's other
+// commands. Our own connections from other gateways are left out.
+void GatewaySession::note_done(const ClientRequest& request) {
+  const Command& command = *request.command;
+  const bool is_here = request.plan->route == CommandRoute::kHere;
+  if (is_here && is_gateway()) return;
   ++front.stats().commands_processed;
+  if (!is_here || request.queued || !is_of_front(command)) return;
+  if (ServerStats* stats = gateway.node_stats) {
+    ++stats->commands_processed;
+    stats->calls.ran(command, 0s);
+  }
+  const bool is_shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
+  const bool is_monitored = front.monitored() || gateway.others().hub_is_monitored();
+  GatewayNode* hub = nodes.topology.hub();
+  if (!is_shown || !is_monitored || hub == nullptr || port == GatewayPort::kSentinel ||
+      !nodes.are_holdfast() || is_blocked()) {
+    return;
+  }
+  std::vector<std::string_view> words = {"GATEWAY", "SHOW"};
+  words.append_range(redact(request.args));
+  std::string bytes;
+  append_command(&bytes, words);
+  links.to(*hub).ask(bytes, {});
 }
 
 Async<> GatewaySession::run(const std::vector<std::string>& words) {
@@ -332,7 +356,9 @@ void GatewaySession::run_here(const ClientRequest& request) {
     ++calls.of(command).failed;
     calls.count_error(to.last_error_code());
   };
+  const std::string name = settings.name;
   replies.answer(run, &command);
+  if (settings.name != name) links.name_changed();
   if (!login || !login->verdict.empty()) calls.ran(command, 0s);
 }
 

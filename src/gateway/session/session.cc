@@ -114,13 +114,26 @@ inline void GatewaySession::end_request(size_t bytes) {
   if (ends_) close_when_answered();
   end_command(last_command);
   delivery.count_request(bytes);
-  if (output.unsent_bytes() >= ClientMemory::kBehindBytes) wait_for_itself();
+  if (output.unsent_bytes() >= ClientMemory::kBehindBytes) on_behind();
   if (std::exchange(adds_to_flood_, false)) wait_for_subscribers();
 }
 
 void GatewaySession::on_landed() {
   if (delivery.waits_for_retry()) gateway.retry_later(*this);
   if (ends_ || input_ended()) close_if_due();
+}
+
+// The replies that a client is not ready for stay at their nodes, which then treat it as they treat
+// their own slow readers.
+void GatewaySession::on_behind() {
+  wait_for_itself();
+  if (waits_for_itself()) links.want_read(false);
+  update_reading();
+}
+
+void GatewaySession::end_wait() {
+  links.want_read(true);
+  FrontClient::end_wait();
 }
 
 void GatewaySession::release() {
@@ -283,6 +296,7 @@ void GatewaySession::hub_changed() {
 
 void GatewaySession::every_100ms() {
   if (!links.confirming) links.listen_everywhere();
+  if (is_idle()) links.drop_idle(nodes.clock().mono());
   if (subscriber != nullptr) subscriber->look();
   if (steps.is_waiting() && may_run()) resume_soon();  // It may be waiting for a time.
   if (input_ended()) close_if_due();

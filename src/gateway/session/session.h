@@ -48,7 +48,7 @@ struct StackExchangeSigns {
 // How a question goes to a node. NodeCall explains the fields that it has too.
 struct Question {
   std::optional<SlotId> slot = {};  // of the node that is asked; by default it is the hub
-  LinkUse use = LinkUse::kAny;
+  LinkUse use = LinkUse::kCommands;
   bool writes = false;
   bool apart = false;
   bool fails_fast = false;
@@ -167,6 +167,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void input_ends() override;
   void on_all_parts(Fanout& fanout) override { fanouts.on_all_parts(fanout); }
   void on_landed() override;
+  void on_behind() override;
+  void end_wait() override;
   void on_login_refused() override { ends_ = true; }
   void on_push(std::string_view frame, uint64_t behind) override;
   void on_link_settled() override;
@@ -177,7 +179,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool execute(CommandArgs words, std::string_view raw);
   Verdict admit(CommandArgs words, ClientRequest& request);
   const Command* at_own_port(const Command* command, CommandArgs* words, ClientRequest& request);
-  Lane lane_for(const ClientRequest& request) const;
+  bool suits_nearest(const ClientRequest& request) const;
   Verdict admit_unusual(ClientRequest& request);
   Verdict await_map(const ClientRequest& request);
   bool awaits_subscribers(const ClientRequest& request);
@@ -187,6 +189,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool has_handler(const ClientRequest& request);
   Async<> run_in_steps(ClientRequest request);
   bool hand_on(ClientRequest& request);
+  void note_done(const ClientRequest& request);
 
   std::string encoded_;                  // a request that cannot go on as it came
   std::vector<std::string_view> words_;  // of such a request, if they have changed

@@ -42,7 +42,7 @@ bool ConsoleDoor::is_current(const LocalClient& link) {
 Result<std::unique_ptr<LocalClient>> ConsoleDoor::connect(const Visitor& visitor) {
   Clients& all = clients();
   if (all.stopping()) return Status::unavailable("the server is stopping");
-  if (all.all().size() >= server_.options().resp_max_clients) {
+  if (all.is_full()) {
     ++all.stats.connections_rejected;
     return Status::unavailable("ERR max number of clients reached");
   }

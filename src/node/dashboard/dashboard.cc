@@ -91,12 +91,7 @@ void end_before_key(std::string* text) {
 }  // namespace
 
 void add_gateway(Gateway& gateway, Figures* figures) {
-  figures->clients += gateway.clients().all().size();
-  if (!figures->more) figures->more = MoreFigures{};
-  auto& links = figures->more->links;
-  for (const Backend* link : gateway.context().backends) {
-    if (link->connected() && links.size() < MoreFigures::kMaxLinks) ++links[link->address()];
-  }
+  figures->clients += gateway.front().applications();
 }
 
 void hide_key_names(ClusterStatus* cluster) {

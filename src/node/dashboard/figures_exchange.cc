@@ -71,15 +71,10 @@ void FiguresExchange::tell(PeerNet& net, NodeId node) const {
 
 void FiguresExchange::add_point() {
   LoadPoint point;
-  uint64_t links = 0;  // of gateways, which nodes count as clients
   for (const auto& [node, told] : told_) {
     point.clients += told.figures.clients;
-    if (told.figures.more) {
-      for (const auto& [address, count] : told.figures.more->links) links += count;
-    }
     if (hooks_.serves_data(node)) add_load(told.figures, &point);
   }
-  point.clients -= std::min(point.clients, links);
   history_.add(point, now_s());
   load_.push_back(point);
   if (load_.size() > kPoints) load_.pop_front();

@@ -233,25 +233,12 @@ class Teller {
     return node == more_.told_by || server_.hooks().group_peer(node).up;
   }
 
-  // A node cannot tell the connections of gateways from those of applications; the gateways can.
-  uint64_t links_to(const std::string& address) const {
-    uint64_t links = 0;
-    for (const NodeId node : figures_.nodes()) {
-      const Figures* told = figures_.of(node);
-      if (told == nullptr || !told->more) continue;
-      const auto found = told->more->links.find(address);
-      if (found != told->more->links.end()) links += found->second;
-    }
-    return links;
-  }
-
   // `who` is the kind of node, to be named before its problems; empty if they concern the cluster.
   void add_figures(ClusterStatus::Node* node, std::string_view who) {
     const Figures* told = figures_.of(static_cast<NodeId>(node->id));
     if (told == nullptr) return;
     node->figures = *told;
     if (told->more && told->more->usage) node->memory_limit = told->more->usage->memory_limit;
-    node->figures->clients -= std::min(told->clients, links_to(node->address));
     for (const SlowCommand& slow : told->slow) {
       more_.slow.emplace_back(static_cast<NodeId>(node->id), slow);
     }

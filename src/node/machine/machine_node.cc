@@ -103,25 +103,13 @@ bool MachineFigures::is_routine(LogLevel level, std::string_view message) const 
   return phase == Phase::kStopping && message == "peer down";
 }
 
-void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
+void MachineFigures::publish(size_t node, Server& server) {
   if (!rows_[node].ready || holdfast::why_not_ready(server).empty()) {
     rows_[node].served_at = RealClock().mono();
   }
   const std::string of_node = info_text(server, {"clients", "stats", "cpu"});
-  // The gateway's clients are added, and the gateways' links left out. Those come by TCP if the
-  // node's unix socket is gone, and are then known only once they have said what they are.
-  const auto links = std::ranges::count_if(server.sessions(), [](const Session& session) {
-    return session.conn().peer().is_unix() || session.of_gateway();
-  });
-  const Clients& plain = gateway.clients();
-  const std::map<std::string_view, double> corrections = {
-      {"connected_clients", static_cast<double>(std::ssize(plain.all()) - links)},
-      {"rejected_connections", static_cast<double>(plain.stats.connections_rejected)},
-      {"total_connections_received", static_cast<double>(plain.stats.connections_received)}};
   for (size_t i = 0; i < kSummedFigures.size(); ++i) {
-    const std::string_view name = kSummedFigures[i].name;
-    const double correction = corrections.contains(name) ? corrections.at(name) : 0;
-    rows_[node].values[i] = figure_in(of_node, name) + correction;
+    rows_[node].values[i] = figure_in(of_node, kSummedFigures[i].name);
   }
 }
 
@@ -203,10 +191,10 @@ void MachineNode::prepare(LibeventNet& net) const {
 
 void MachineNode::share_figures(Server& server, Gateway& gateway, const Lifetime& lifetime) const {
   gateway.edit_info = lifetime.guard([&, this](std::string* info) {
-    figures->publish(index, server, gateway);
+    figures->publish(index, server);
     *info = figures->with_sums(*info, gateway.shown_options().memory_limit);
   });
-  repeat(gateway, lifetime, 250, [&, this] { figures->publish(index, server, gateway); });
+  repeat(gateway, lifetime, 250, [&, this] { figures->publish(index, server); });
   if (common.http_port == 0) return;
   repeat(gateway, lifetime, 1000, [&, this] {
     MetricSheet sheet(MetricSheet::Form::kPrometheus);

@@ -29,7 +29,7 @@ class MachineFigures {
   MachineFigures& operator=(const MachineFigures&) = delete;
 
   // `node` counts from 0.
-  void publish(size_t node, Server& server, Gateway& gateway);
+  void publish(size_t node, Server& server);
   // Returns a gateway's INFO with the sums in place of its own figures.
   std::string with_sums(std::string_view info, uint64_t memory_limit) const;
   void publish_metrics(size_t node, std::string_view page);

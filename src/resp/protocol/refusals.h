@@ -59,8 +59,6 @@ inline bool addresses_gateway(std::string_view error) {
          error.starts_with(kUnknownPrefix);
 }
 
-// The command would hold up the others on a connection that a gateway's clients share.
-inline constexpr std::string_view kSendApart = "TRYAGAIN Send this command on another connection";
 // A gateway's command had to wait for keys, and its client has left.
 inline constexpr std::string_view kWithdrawn = "UNBLOCKED the gateway has withdrawn the command";
 

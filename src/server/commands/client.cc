@@ -167,7 +167,7 @@ bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options,
     options->opt_out = true;
   } else if (c.is(*i, "noloop")) {
     options->no_loop = true;
-  } else if (c.is(*i, "push") && c.client.settings.name == kGatewayName) {
+  } else if (c.is(*i, "push") && c.client.is_gateway()) {
     options->pushes = true;
   } else if (c.is(*i, "prefix") && has_value) {
     prefixes->push_back(c.args[++*i]);

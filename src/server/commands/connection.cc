@@ -53,7 +53,7 @@ void select(CommandContext& c) {
   int64_t db;
   if (!c.integer(1, &db)) return;
   // A cluster client would look for a key at the wrong node.
-  if (db != 0 && c.server.shards().spreads(0) && c.client.settings.name != kGatewayName) {
+  if (db != 0 && c.server.shards().spreads(0) && !c.client.is_gateway()) {
     return c.fail("ERR SELECT is not allowed in cluster mode");
   }
   if (db < 0 || db >= kDbCount) return c.fail(errors::kDbIndex);

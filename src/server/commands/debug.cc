@@ -248,7 +248,8 @@ constexpr CommandSpec kDebugSubcommands[] = {
 
 void debug_command(CommandContext& c) {
   const std::string enabled = redis_setting_text("enable-debug-command", c.options());
-  if (enabled == "no" || (enabled == "local" && !c.client.conn().peer().is_loopback())) {
+  const bool is_local = c.client.conn().peer().is_loopback() && c.client.address().is_loopback();
+  if (enabled == "no" || (enabled == "local" && !is_local)) {
     return c.fail(
         "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", "
         "you can run it from a local connection, otherwise you need to set this option in the "

@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "base/text/parse_number.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
 #include "server/gateways/gateway_link.h"
@@ -58,7 +57,8 @@ void gateway_meet(CommandContext& c) {
   Introduction node =
       Introduction::of(c.options(), own.waits ? 0 : own.identity, own.labelled, c.args);
   // A gateway closes its own clients when their password is revoked, so its connections may stay.
-  if (!node.proof.empty()) c.server.front().access().logins().forget(c.client);
+  c.client.has_secret |= !node.proof.empty();
+  if (c.client.has_secret) c.server.front().access().logins().forget(c.client);
   // A gateway needs this right just when no node can be asked for it.
   const std::string_view words[] = {"GATEWAY", "ACCEPT", "0"};
   const AclUser& user = c.server.front().access().acl().default_user();
@@ -71,15 +71,42 @@ void gateway_accept(CommandContext& c) {
   c.fail("ERR GATEWAY ACCEPT is for a gateway that runs alone");
 }
 
-// FOR and RESUME have no reply, so a mistake closes the connection.
+// It needs no login, because each stream logs in for itself. The link is made when the turn ends,
+// so not during a long script.
+void gateway_link(CommandContext& c) {
+  if (c.args[2] != Multiplexer::kVersion)
+    return c.fail("ERR this node has no link of that version");
+  if (c.client.is_stream) return c.fail("ERR a stream cannot be a link");
+  c.client.become_link();
+}
+
+// It has no reply. The address goes into logs, so it is believed only from this machine or with the
+// secret.
 void gateway_for(CommandContext& c) {
-  uint64_t client = 0;
-  if (parse_number(c.args[2], &client) != std::errc() || c.client.in_multi) {
+  if (!c.client.is_stream) return;  // A socket may carry the commands of many clients.
+  if (c.argc() != 4 || !is_client_text(c.args[2]) || c.client.in_multi) {
     return c.client.close_now("a client that is none");
   }
-  if (c.client.front.access().needs_auth(c.client)) return;  // Its next command is told so.
-  GatewayLink& link = GatewayLink::of(session_of(c), c.server);
-  c.is(1, "for") ? link.enter(client) : link.resume(client);
+  const Address& link = c.client.conn().peer();
+  const Result<Address> told = Address::parse(c.args[3]);
+  const bool believes = c.client.has_secret || link.is_loopback();
+  c.client.settings.name = c.args[2];
+  Address origin = believes && told.ok() && is_client_text(c.args[3]) ? told.value() : link;
+  if (origin.host.starts_with('/')) origin = Address::unix_socket(origin.host);
+  c.client.origin = std::make_unique<Address>(std::move(origin));
+}
+
+void gateway_show(CommandContext& c) {
+  if (lacks_login(c)) return;
+  const auto args = c.args.subspan(2);
+  const Command* shown = c.server.commands().find(args[0]);
+  if (shown != nullptr) shown = shown->called(args);
+  if (c.client.origin == nullptr || shown == nullptr || !is_of_front(*shown)) {
+    return c.fail("ERR GATEWAY SHOW is not allowed for this connection or command");
+  }
+  const Call call(c.client, *shown, args, c.reply, c.now_ms);
+  c.client.front.show_to_monitors(call, c.client.settings.db, false);
+  c.reply.ok();
 }
 
 void gateway_listen(CommandContext& c) {
@@ -164,12 +191,14 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      gateway_accept, "0.3.0", "O(N) where N is the number of clients",
                      "Makes a gateway serve another deployment, and disconnects all its clients.",
                      "identity"),
-    kClusterRows.row("for", 3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
-                     "Says whose commands follow on a shared connection. It has no reply.",
-                     "client"),
-    kClusterRows.row("resume", 3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
-                     "Lets a client's commands run again on a shared connection. It has no reply.",
-                     "client"),
+    kClusterRows.row("link", 3, kOfLink & ~uint32_t{kAllowBusy}, {}, gateway_link, "0.4.0", "O(1)",
+                     "Makes this connection the link that carries a gateway's streams.", "version"),
+    kClusterRows.row("for", -3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
+                     "Says whose commands follow on a stream. It has no reply.", "name address"),
+    kClusterRows.row("show", -3, kOfLink, {}, gateway_show, "0.4.0",
+                     "O(N) where N is the number of monitors",
+                     "Shows to MONITOR a command that the gateway has answered itself.",
+                     "command [arg [arg ...]]"),
     kClusterRows.row("listen", 2, kOfLink, {}, gateway_listen, "0.2.0", "O(1)",
                      "Makes this connection hear only the messages that are published here."),
     kClusterRows.row("fence", 3, kOfLink, {}, gateway_fence, "0.2.0", "O(1)",

@@ -14,7 +14,7 @@ namespace {
 
 void info_command(CommandContext& c) {
   const std::vector<std::string_view> sections(c.args.begin() + 1, c.args.end());
-  c.reply.verbatim("txt", info_text(c.server, sections));
+  c.reply.verbatim("txt", info_text(c.server, sections, c.client.is_stream));
 }
 
 // --- LOLWUT ---

@@ -26,6 +26,7 @@ void GatewayHub::join(ClientConn& client, uint64_t number, std::string_view proo
   if (before != nullptr && before != &client) before->close_now("its gateway has joined again");
   tell_shared(number, front_.access().shared(), true);
   tell_members();
+  tell_of_monitors();
 }
 
 uint64_t GatewayHub::number_of(const ClientConn& client) const {
@@ -102,6 +103,12 @@ void GatewayHub::tell_shared(uint64_t number, SharedState state, bool late) {
 void GatewayHub::tell_members() {
   std::vector<std::string> words{"members"};
   for (const auto& [number, gateway] : joined_) words.push_back(std::to_string(number));
+  for (const auto& [number, gateway] : joined_) push(number, words);
+}
+
+void GatewayHub::tell_of_monitors() {
+  was_monitored_ = front_.monitored();
+  const std::vector<std::string> words{"monitored", was_monitored_ ? "1" : "0"};
   for (const auto& [number, gateway] : joined_) push(number, words);
 }
 

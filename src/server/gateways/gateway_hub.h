@@ -48,6 +48,10 @@ class GatewayHub {
   std::shared_ptr<const Reports> ask_logins(std::string_view user);
   // Forgets the gateways whose connections are gone.
   void look();
+  // Tells the gateways when this node begins or ceases to be monitored.
+  void look_at_monitors() {
+    if (front_.monitored() != was_monitored_) tell_of_monitors();
+  }
   // The gateway's number; 0 if the client has not joined.
   uint64_t number_of(const ClientConn& client) const;
 
@@ -60,12 +64,14 @@ class GatewayHub {
   void push(uint64_t number, std::span<const std::string> words);
   void tell_shared(uint64_t number, SharedState state, bool late);
   void tell_members();
+  void tell_of_monitors();
   void take_report(uint64_t number, std::string_view message);
 
   Front& front_;
   std::map<uint64_t, Joined> joined_;                      // by the gateway's number
   std::map<std::string, std::weak_ptr<Reports>> awaited_;  // by their tag
   uint64_t last_tag_ = 0;
+  bool was_monitored_ = false;
 };
 
 }  // namespace holdfast

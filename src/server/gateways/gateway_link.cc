@@ -155,7 +155,7 @@ bool may_have_run(Shard* shard, const WriteTag& write) {
 GatewayLink& GatewayLink::of(Session& session, Server& server) {
   if (!session.of_gateway()) {
     session.gateway = std::make_shared<GatewayLink>(session, server);
-    session.conn().set_keepalive(kKeepaliveS);
+    session.conn().set_keepalive(Multiplexer::kKeepaliveS);
   }
   return *session.gateway;
 }
@@ -293,17 +293,6 @@ void GatewayLink::remember_timeout(uint64_t reply_start) {
   std::string value;  // The command that has ended the wait may be using the executor's.
   remember({&wait.shard}, nullptr, wait.tag, session_.output, reply_start, value);
   if (own) wait.shard.end_own_command(wait.command.spec.name);
-}
-
-void GatewayLink::turn_away() {
-  constexpr size_t kMostClients = 1 << 20;  // No gateway has more.
-  if (session_.in_multi) session_.discard_transaction();
-  session_.request.drop_prefixes();
-  session_.request.end();
-  session_.reply.error(kSendApart);
-  session_.flush_soon();
-  if (client_ != 0) away_.insert(client_);
-  if (away_.size() > kMostClients) session_.close_now("it resumes none of its clients");
 }
 
 }  // namespace holdfast

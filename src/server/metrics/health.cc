@@ -172,8 +172,10 @@ class Finder {
   void look_at_memory() {
     look_at_sorted_sets();
     const auto clients = largest_clients(
-        {&server_.front().clients(), server_.hooks().gateway_clients}, server_.memory().bytes(),
-        server_.hooks().used_bytes(), server_.admission().is_awaited(BlockReason::kReaders));
+        {&server_.front().clients(),
+         server_.hooks().gateway == nullptr ? nullptr : &server_.hooks().gateway->clients()},
+        server_.memory().bytes(), server_.hooks().used_bytes(),
+        server_.admission().is_awaited(BlockReason::kReaders));
     if (clients) add(clients->name, clients->text);
     if (!server_.memory().out_of_memory()) return;
     if (server_.memory().is_default()) {

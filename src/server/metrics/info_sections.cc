@@ -140,8 +140,9 @@ std::vector<Problem> info_problems(std::string_view info) {
   return problems;
 }
 
-void InfoClients::add(const ClientConn& client) {
-  ++connected;
+void InfoClients::add(const FrontClient& client) {
+  connected += client.is_gateway() ? 0 : 1;
+  listening += !client.is_gateway() && client.subscribed() ? 1 : 0;
   largest_input =
       std::max(largest_input, client.query_buffer_bytes() + client.conn().queued().input);
   largest_output = std::max<size_t>(largest_output, client.unsent_bytes());
@@ -175,6 +176,9 @@ void used_memory_figure(uint64_t bytes, MetricSheet& t) {
 void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet& t) {
   constexpr MetricKind kCounter = MetricKind::kCounter;
   const ClientStats& clients = more.clients;
+  const auto denied = [&](Counter ServerStats::* count) {
+    return stats.*count + (more.gateway == nullptr ? 0 : more.gateway->*count);
+  };
   t.counter("total_connections_received", "redis_connections_received_total",
             clients.connections_received, "Connections that clients opened.");
   t.counter("total_commands_processed", "redis_commands_processed_total", stats.commands_processed,
@@ -232,16 +236,20 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
             "Commands from a followed Redis (REPLICAOF) that failed here.");
   t.counter("total_error_replies", "redis_total_error_replies", more.errors,
             "Errors returned to clients.");
-  t.counter("acl_access_denied_auth", "redis_acl_access_denied_auth_total", stats.acl_denied_auth,
-            "Logins with a wrong user name or password.");
-  t.counter("acl_access_denied_cmd", "redis_acl_access_denied_cmd_total", stats.acl_denied_command,
+  t.counter("acl_access_denied_auth", "redis_acl_access_denied_auth_total",
+            denied(&ServerStats::acl_denied_auth), "Logins with a wrong user name or password.");
+  t.counter("acl_access_denied_cmd", "redis_acl_access_denied_cmd_total",
+            denied(&ServerStats::acl_denied_command),
             "Calls refused because the user may not run the command.");
-  t.counter("acl_access_denied_key", "redis_acl_access_denied_key_total", stats.acl_denied_key,
+  t.counter("acl_access_denied_key", "redis_acl_access_denied_key_total",
+            denied(&ServerStats::acl_denied_key),
             "Calls refused because the user may not access a key.");
   t.counter("acl_access_denied_channel", "redis_acl_access_denied_channel_total",
-            stats.acl_denied_channel, "Calls refused because the user may not access a channel.");
+            denied(&ServerStats::acl_denied_channel),
+            "Calls refused because the user may not access a channel.");
   t.counter("acl_access_denied_db", "holdfast_acl_access_denied_db_total",
-            stats.acl_denied_database, "Calls refused because the user may not access a database.");
+            denied(&ServerStats::acl_denied_database),
+            "Calls refused because the user may not access a database.");
   t.counter("client_query_buffer_limit_disconnections",
             "redis_client_query_buffer_limit_disconnections_total", clients.query_buffer_closed,
             "Clients disconnected for exceeding resp.query_buffer_bytes.");

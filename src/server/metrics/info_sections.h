@@ -11,7 +11,7 @@
 #include "base/net/tls_options.h"
 #include "base/problem.h"
 #include "base/process.h"
-#include "resp/clients.h"
+#include "resp/front_client.h"
 #include "resp/server_stats.h"
 #include "server/metrics/metrics.h"
 
@@ -37,7 +37,7 @@ struct InfoClients {
   uint64_t blocking_keys = 0, blocking_keys_or_gone = 0;
   size_t largest_input = 0, largest_output = 0;  // buffers of one client
 
-  void add(const ClientConn& client);
+  void add(const FrontClient& client);
 };
 void clients_section(const InfoClients& counts, MetricSheet& t);
 void used_memory_figure(uint64_t bytes, MetricSheet& t);
@@ -48,6 +48,7 @@ struct InfoStats {
   uint64_t kept_targets = 0;  // connections for the next MIGRATE
   uint64_t channels = 0, patterns = 0, shard_channels = 0;
   uint64_t tracked_keys = 0, tracked_items = 0, tracked_prefixes = 0;
+  const ServerStats* gateway = nullptr;  // in this process; its denials count too
 };
 void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet& t);
 

@@ -67,7 +67,7 @@ void health_section(const FigureSource& s, MetricSheet& t) {
   }
 }
 
-InfoClients count_clients(Server& server) {
+InfoClients count_clients(Server& server, const Front* gateway) {
   InfoClients counts{.limit = server.options().resp_max_clients,
                      .tracking = server.front().tracking().clients(),
                      .blocking_keys = server.blocked_keys().keys(),
@@ -77,8 +77,9 @@ InfoClients count_clients(Server& server) {
     counts.add(session);
     counts.blocked += session.shown_as_blocked() ? 1 : 0;
     counts.with_timeout += session.waits_by_command() && session.has_block_timeout() ? 1 : 0;
-    counts.listening += session.subscribed() ? 1 : 0;
   }
+  if (gateway == nullptr) return counts;
+  for (const FrontClient& client : gateway->clients().all_as<FrontClient>()) counts.add(client);
   return counts;
 }
 
@@ -347,9 +348,16 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
           "Time spent loading and replaying at startup.");
 }
 
-InfoStats more_stats(Server& server) {
+// A gateway's bytes are left out, because they pass through the streams of some node.
+InfoStats more_stats(Server& server, const Front* gateway) {
   Front& front = server.front();
-  return {.clients = front.clients().stats,
+  ClientStats clients = front.clients().stats;
+  for (const auto count : {&ClientStats::connections_received, &ClientStats::connections_rejected,
+                           &ClientStats::query_buffer_closed, &ClientStats::output_buffer_closed,
+                           &ClientStats::evicted}) {
+    if (gateway != nullptr) clients.*count += gateway->clients().stats.*count;
+  }
+  return {.clients = clients,
           .errors = server.stats().calls.error_replies(),
           .unexpected_errors = server.follows() ? server.source().stream().at.failed : 0,
           .kept_targets = server.migrations().kept(),
@@ -358,11 +366,12 @@ InfoStats more_stats(Server& server) {
           .shard_channels = front.pubsub().channels(SubscriptionKind::kShard).size(),
           .tracked_keys = front.tracking().key_count(),
           .tracked_items = front.tracking().item_count(),
-          .tracked_prefixes = front.tracking().prefix_count()};
+          .tracked_prefixes = front.tracking().prefix_count(),
+          .gateway = gateway == nullptr ? nullptr : &gateway->stats()};
 }
 
 void own_stats(const FigureSource& s, MetricSheet& t) {
-  stats_section(s.stats, s.server == nullptr ? InfoStats() : more_stats(*s.server), t);
+  stats_section(s.stats, s.server == nullptr ? InfoStats() : more_stats(*s.server, s.gateway), t);
   t.counter("undone_transactions", "holdfast_undone_transactions_total",
             s.stats.undone_transactions, "Failed transactions whose writes were undone.");
   t.counter("undone_scripts", "holdfast_undone_scripts_total", s.stats.undone_scripts,
@@ -500,8 +509,8 @@ void volume_row(const DeviceRow& volume, MetricSheet& t) {
 }  // namespace
 
 FigureSource FigureSource::of(Server& server) {
-  return {&server,         server.options(), server.hooks(),
-          server.shards(), server.stats(),   server.clock().wall_ms()};
+  return {&server,        server.options(),         server.hooks(),        server.shards(),
+          server.stats(), server.clock().wall_ms(), server.hooks().gateway};
 }
 
 void copy_figures(const std::vector<Copy>& copies, MetricSheet& t) {
@@ -567,7 +576,8 @@ void leading_sections(const FigureSource& s, MetricSheet& t) {
     t.gauge("gateway_port", "", s.options.gateway_port, "The node's gateway.port; 0: none.");
   }
   if (t.section("Health")) health_section(s, t);
-  if (t.section("Clients")) clients_section(server ? count_clients(*server) : InfoClients(), t);
+  if (t.section("Clients"))
+    clients_section(server ? count_clients(*server, s.gateway) : InfoClients(), t);
   if (t.section("Memory")) memory_section(s, t);
   if (t.section("Persistence")) persistence_section(s, t);
   if (t.section("Stats")) own_stats(s, t);
@@ -622,8 +632,10 @@ void device_sections(const FigureSource& s, MetricSheet& t) {
   });
 }
 
-std::string info_text(Server& server, const std::vector<std::string_view>& sections) {
-  const FigureSource source = FigureSource::of(server);
+std::string info_text(Server& server, const std::vector<std::string_view>& sections,
+                      bool for_gateway) {
+  FigureSource source = FigureSource::of(server);
+  if (for_gateway) source.gateway = nullptr;
   MetricSheet sheet(MetricSheet::Form::kInfo, sections);
   leading_sections(source, sheet);
   cluster_section(source, sheet);

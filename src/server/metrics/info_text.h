@@ -9,6 +9,7 @@
 
 namespace holdfast {
 
+class Front;
 class RedisSource;
 class Server;
 class Shards;
@@ -25,7 +26,8 @@ struct FigureSource {
   const ServerHooks& hooks;
   const Shards& shards;
   const ServerStats& stats;
-  int64_t now_ms;  // wall clock
+  int64_t now_ms;                  // wall clock
+  const Front* gateway = nullptr;  // whose clients count too, because it is in this process
 
   static FigureSource of(Server& server);
 };
@@ -42,7 +44,9 @@ void copy_figures(const std::vector<Copy>& copies, MetricSheet& t);
 void master_figures(const FigureSource& s, const Master& master, const RedisSource* source,
                     MetricSheet& t);
 
-// `sections`: the arguments of INFO. Unknown names give nothing.
-std::string info_text(Server& server, const std::vector<std::string_view>& sections);
+// `sections`: the arguments of INFO. Unknown names give nothing. A gateway adds the figures of all
+// gateways to those of the nodes, so it is given them without.
+std::string info_text(Server& server, const std::vector<std::string_view>& sections,
+                      bool for_gateway = false);
 
 }  // namespace holdfast

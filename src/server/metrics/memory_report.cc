@@ -40,7 +40,7 @@ WorkMemory work_memory(Server& server) {
       server.front().clients().memory().own_bytes() + HeldMemory::total(HeldMemory::kMessage) +
       HeldMemory::total(HeldMemory::kRead) + server.front().tracking().work_memory() +
       bytes_left_to_replies() +
-      (hooks.gateway_clients != nullptr ? hooks.gateway_clients->memory().own_bytes() : 0);
+      (hooks.gateway != nullptr ? hooks.gateway->clients().memory().own_bytes() : 0);
   work.buffers = unless_little(buffers, kAlways);
   // A copy of what is not committed is on its way to the device.
   work.checkpoints = HeldMemory::total(HeldMemory::kImage) + unless_little(backlog, kAlways) +

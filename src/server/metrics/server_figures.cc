@@ -83,8 +83,7 @@ UsageFigures ServerFigures::take_usage() {
                               : usage.others) += more;
   };
   for (const auto& command : server_.commands().commands()) {
-    // A gateway puts TAG and its like before its clients' commands, so they are nobody's own.
-    if (!command->has(kSkipMonitor) || !command->has(kSkipSlowlog)) count(*command);
+    count(*command);
     for (const auto& subcommand : command->subcommands) count(*subcommand);
   }
   for (uint64_t* kind : {&usage.reads, &usage.writes, &usage.others}) *kind = rate(*kind);
@@ -111,7 +110,7 @@ Figures ServerFigures::take() {
   constexpr uint64_t kNsPerUs = 1000;
   Figures figures;
   figures.commands = static_cast<uint64_t>(server_.front().clients().stats.ops_per_second);
-  figures.clients = server_.front().clients().all().size();
+  figures.clients = server_.front().applications();
   figures.memory_bytes = server_.hooks().used_bytes();
   const std::vector<Shard*>& shards = server_.shards().all();
   if (!shards.empty()) figures.disk_bytes = room_taken(shards[0]->engine());  // they share it

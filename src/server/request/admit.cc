@@ -71,8 +71,8 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
 }
 
 // A request for slots that are being handed over looks again a few times, and one that has waited
-// in vain does so for all that came with it. The clients of a gateway share a connection and wait
-// with it, so a gateway waits once, and not at all while it is retrying what was refused.
+// in vain does so for all that came with it. A gateway retries by itself, so it waits once, and
+// not at all while it is retrying what was refused.
 [[gnu::always_inline]] inline bool Session::waits_for_move(const Command& command,
                                                            const Route& route) {
   constexpr int kMostLooks = 10;
@@ -90,7 +90,7 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
 // A client that is behind itself has waited for that already (ClientConn::wait_for_itself).
 bool Session::may_wait_for_readers() const {
   return request.large_reply_bytes == 0 && source == nullptr &&
-         (of_gateway() || output.unsent_bytes() < ClientMemory::kBehindBytes);
+         output.unsent_bytes() < ClientMemory::kBehindBytes;
 }
 
 // No request over shards begins in a slot that is about to be given away (T9).
@@ -284,7 +284,9 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   const std::string_view no_room = lack_of_room(command, route, number);
   if (!no_room.empty()) return std::string(no_room);
   const ScriptRun* script = server_.scripting().running;
-  if (script != nullptr && !command.has(kAllowBusy)) return std::string(script->busy_error());
+  if (script != nullptr && !command.has(kAllowBusy) && !is_greeting(command)) {
+    return std::string(script->busy_error());
+  }
   return {};
 }
 

@@ -31,29 +31,6 @@ constexpr bool kChecksPlain = false;
 constexpr bool kChecksPlain = true;
 #endif
 
-// TAG and its like have no reply, and belong to the command behind them.
-bool is_prefix(const Command* named, std::span<const std::string_view> args) {
-  const Command* command = named == nullptr ? nullptr : named->called(args);
-  return command != nullptr && command->has(kSkipMonitor) && command->has(kSkipSlowlog) &&
-         command->has(kNoAuth);
-}
-
-bool is_shared_link(const Session& session) {
-  return session.of_gateway() && session.gateway->is_shared();
-}
-
-bool is_queued(const Session& session, const Command* command) {
-  return session.in_multi && (command == nullptr || !command->has(kRunsQueue));
-}
-
-// Whether the command waits for something of its own, and others could go on meanwhile. A wait for
-// the log is short, unless the shard's indexes are behind or fall behind in it.
-bool is_own_wait(BlockReason reason, Shard* full_log) {
-  if (reason == BlockReason::kLog) return !full_log->keyspace().catalog().indexes().empty();
-  return reason == BlockReason::kData || reason == BlockReason::kRoom ||
-         reason == BlockReason::kLock || reason == BlockReason::kRepeat;
-}
-
 // Whether a command that has begun, and now waits for this, is going to run again.
 bool stays_in_buffer(BlockReason reason) {
   return reason == BlockReason::kData || reason == BlockReason::kRepeat ||
@@ -147,8 +124,6 @@ BlockReason Session::prepare(const Command& command, std::span<const std::string
                  std::bind_front(&Needs::add, &needs));
   if (route.spans) return needs.cold.empty() ? BlockReason::kNone : BlockReason::kRoom;
   if (needs.empty() && request.preparation == nullptr) return BlockReason::kNone;
-  // The request is about to be turned away, and would give up its place in the line.
-  if (is_shared_link(*this) && needs.cold_bytes > Preparation::kFewBytes) return BlockReason::kRoom;
   // A string is usually read to be sent, and would leave memory again while its reply waits.
   if (needs.cold_bytes > clients().memory().unread().small_bytes() && command.has(kReadonly) &&
       command.spec.group == "string" && may_wait_for_readers() &&
@@ -227,12 +202,11 @@ Preparation& Session::preparation() {
   // A gateway sends a TAG with each write. It needs no checks, and leaves the entry open.
   if (parsed.is_tag && of_gateway() && !in_multi) {
     *used = parsed.end;
-    front.stats().calls.ran(*parsed.command, 0s);
     take_tag(args_of(parsed));
     return true;
   }
   // A connection that logs in late could not be named in its greeting.
-  if (!of_gateway() && (request.number.given() || settings.name == kGatewayName)) {
+  if (!of_gateway() && (request.number.given() || is_gateway())) {
     GatewayLink::of(*this, server_);
   }
   // This mark has no reply, and holds until the next script or its transaction has ended.
@@ -245,14 +219,9 @@ Preparation& Session::preparation() {
   const Route route = route_of(parsed);
   // Like requests of a pipeline share an entry, and so do all that a source has sent together.
   if (source != nullptr ? *used == 0 : !parsed.same_command) ++server_.batch().run;
-  // A transaction is turned away at its EXEC, or the rest of it would run outside of it.
-  const bool may_leave = is_shared_link(*this) && !is_queued(*this, parsed.command);
   BlockReason wait = BlockReason::kNone;
-  if (may_leave && (gateway->turns_away() || route.spans) &&
-      !is_prefix(parsed.command, args_of(parsed))) {
-    gateway->turn_away();
-  } else if (server_.admission().turn_is_over(id(), *clock_now - arrival.mono) &&
-             server_.scripting().running == nullptr && source == nullptr) {
+  if (server_.admission().turn_is_over(id(), *clock_now - arrival.mono) &&
+      server_.scripting().running == nullptr && source == nullptr) {
     wait = BlockReason::kTurn;
   } else if (is_plain(parsed, route, arrival.wall_ms)) {
     HF_ASSERT(!kChecksPlain || admit(*parsed.command, parsed, route, arrival.wall_ms).goes());
@@ -262,13 +231,8 @@ Preparation& Session::preparation() {
     wait = take_steps(parsed, place, parsed.end - *used, route, arrival.wall_ms, clock_now);
   }
   if (wait != BlockReason::kNone) {
-    if (!may_leave || !is_own_wait(wait, full_log_)) {
-      wait_for(wait);
-      return false;
-    }
-    if (blocked()) end_waiting();
-    update_reading();
-    gateway->turn_away();
+    wait_for(wait);
+    return false;
   }
   *used = parsed.end;
   if (request.has_waited || request.preparation || request.progress) request.end();

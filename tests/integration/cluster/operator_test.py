@@ -305,9 +305,8 @@ def test_a_gateway_inside_a_node_needs_no_socket():
     with Server(f"gateway.port={port}") as server, server.client() as direct:
         with harness.Client(port) as through:
             check_equal(through("SET", "k", "v"), "OK")
-        links = [line for line in direct("CLIENT", "LIST").decode().splitlines()
-                 if "name=holdfast-gateway" in line]
-        check(links and all(" addr=gateway:0 " in line for line in links), links)
+            address = "addr=%s:%d laddr=gateway:0 fd=-1 " % through.socket.getsockname()
+            check(address in direct("CLIENT", "LIST").decode(), direct("CLIENT", "LIST"))
 
 
 def test_a_write_is_traced_and_explained():

@@ -29,7 +29,7 @@ DUMMY = "1"  # argument and key of the commands that are tried
 # These end the process, change its files or the cluster, wait long, or reach for another host.
 UNTRIED = {"shutdown", "failover", "replicaof", "slaveof", "migrate", "monitor", "sync", "psync",
            "debug", "tag", "before", "within", "quit", "node", "shard", "view", "config|rewrite",
-           "cluster|reset", "coordinator", "gateway|for", "gateway|resume"}
+           "cluster|reset", "coordinator", "gateway|for", "gateway|link"}
 FORBID = ("noscript", "no_multi", "denyoom")  # flags that nobody misses
 REFUSED = re.compile("not possible .*through a gateway|keeps no data|unknown (sub)?command")
 

@@ -83,12 +83,17 @@ def test_gateway_port_reports_the_current_port_of_its_server():
 
 def test_status_at_the_gateway_port_of_a_single_server_connects_nowhere_else():
     port, = free_ports(1)
-    with Server(f"gateway.port={port}") as server, server.client() as direct:
-        for _ in range(5):  # The gateway opens its own connections as its first clients come.
-            before = info(direct)
-            told = json.loads(run(BINARY, "status", "--json", "--port", port))
-        check_equal(info(direct)["total_connections_received"],
-                    before["total_connections_received"])
+    with Server(f"gateway.port={port}") as server, server.client() as direct, Client(port) as c:
+        def accepted_by_the_node():
+            return int(info(direct)["total_connections_received"]) - of_gateway()
+
+        def of_gateway():
+            return int(info(c)["total_connections_received"])
+
+        of_gateway()  # This makes the gateway's link.
+        before, accepted = info(direct), accepted_by_the_node()
+        told = json.loads(run(BINARY, "status", "--json", "--port", port))
+        check_equal(accepted_by_the_node(), accepted)
         check_equal(told["upgrade"]["nodes"][0]["store_format"], int(before["store_format"]))
 
 

@@ -1,4 +1,4 @@
-"""The clients of a gateway share its connections to the nodes, and are none the worse for it."""
+"""The clients of a gateway share its links to the nodes, and are none the worse for it."""
 import contextlib
 import random
 import select
@@ -79,9 +79,9 @@ def test_a_locked_key_holds_up_only_its_caller_and_its_pipeline(cluster):
     first, second, _ = cluster.tags
 
     # A command waits only for a young lock, and is refused behind an old one.
-    def is_sent_apart():
+    def has_waited():
         writer("MSET", first, "old", second, "old")
-        before = info(other)["gateway_sent_apart"]
+        before = info(other)["gateway_retries"]
         with stopped(cluster, 2):
             writer.send("MSET", first, "new", second, "new")
             while True:
@@ -91,10 +91,10 @@ def test_a_locked_key_holds_up_only_its_caller_and_its_pipeline(cluster):
                 assert [reader.read(), reader.read()] == [3, b"old"]
             assert other("SET", first + "other", 1) == "OK"
         assert [writer.read(), reader.read()] == ["OK", 3] and reader.read() in (b"old", b"new")
-        return info(other)["gateway_sent_apart"] != before
+        return info(other)["gateway_retries"] == before
 
     with clients(cluster, 3) as (writer, reader, other):
-        wait_for("a command that waits apart from the others", is_sent_apart)
+        wait_for("a command that waits at its node", has_waited)
 
 
 def test_writers_wait_for_an_index_apart_from_readers_and_over_shards(cluster):
@@ -109,11 +109,14 @@ def test_writers_wait_for_an_index_apart_from_readers_and_over_shards(cluster):
             wait_for("indexes without rows", lambda: indexed() < 1 << 20)
             node("HSET", here, "t", " ".join(f"w{i}" for i in range(10_000)))
 
-        def is_sent_apart():
-            before = info(c)["gateway_sent_apart"]
+        def is_passed_by_a_reader():
             fall_behind()
-            c("SET", plain, 1)
-            return info(c)["gateway_sent_apart"] != before
+            c.send("SET", plain, 1)
+            with clients(cluster, 1) as (reader,):
+                reader("GET", plain + "other")
+            waits = not has_reply(c, 0.01)
+            check_equal(c.read(), "OK")
+            return waits
 
         def writes_over_shards():
             try:
@@ -123,7 +126,7 @@ def test_writers_wait_for_an_index_apart_from_readers_and_over_shards(cluster):
 
         for number in range(30):
             c("FT.CREATE", number, "PREFIX", 1, here, "SCHEMA", "t", "TEXT")
-        wait_for("a writer that waits apart from the others", is_sent_apart)
+        wait_for("a writer that waits apart from the others", is_passed_by_a_reader)
         fall_behind()
         while not writes_over_shards():
             pass
@@ -135,7 +138,7 @@ def test_writers_wait_for_an_index_apart_from_readers_and_over_shards(cluster):
             c("FT.DROPINDEX", number)
 
 
-def test_connections_are_pooled(cluster):
+def test_a_node_serves_more_clients_of_gateways_than_it_admits(cluster):
     with clients(cluster, 150) as some, clients(cluster, 150, "g2") as more:
         for client in some + more:
             client.send("MGET", *(tag + "none" for tag in cluster.tags))

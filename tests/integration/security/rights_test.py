@@ -110,7 +110,7 @@ def talk(connect, commands):
 def check_without_login(connect, forms):
     # GATEWAY MEET tells anybody the identity, but its last word must not be a proof of the secret.
     harmless = re.compile(rb"-NOAUTH|-WRONGPASS|\+RESET|\+OK|\+[0-9a-f]{16}( \d+){5} -$|"
-                          rb"\+ready$|\+not ready: |" + REFUSAL.pattern)
+                          rb"\+ready$|\+not ready: |-ERR this node has no link|" + REFUSAL.pattern)
     # A longer request is a protocol error before a login.
     closed = [form.words[:10] for form in forms if "no_auth" not in form.flags]
     for prefix in [], [TAG], [AS_GATEWAY, ["WITHIN", "0-16383"]]:

@@ -217,8 +217,8 @@ def ask_for_large_replies(stack, port, way):
     return [functools.partial(read, reader) for reader in readers]
 
 
-@pytest.mark.parametrize("way, by_gateway", [  # A node's own replies share a hot string.
-    (way, by) for way in LARGE_READS for by in (False, True) if by or way != "hot"])
+@pytest.mark.parametrize("way, by_gateway", [
+    (way, by) for way in LARGE_READS for by in (False, True) if way != "hot"])
 def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
     [port] = free_ports(1)
     with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
@@ -233,19 +233,31 @@ def test_large_replies_wait_for_those_that_are_unread(way, by_gateway):
         check_equal(c("GET", "runs"), b"30" if way in ("multi", "script") else None)
 
 
+def test_replies_share_a_hot_string_also_behind_a_gateway():
+    [port] = free_ports(1)
+    with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
+            contextlib.ExitStack() as stack, ThreadPoolExecutor(30) as threads:
+        reads = ask_for_large_replies(stack, port, "hot")
+        wait_for("all replies to be made", lambda: int(info(c)["keyspace_hits"]) == 30)
+        fields = info(c)
+        check(int(fields["used_memory"]) < int(fields["maxmemory_rss"]), fields["used_memory"])
+        list(threads.map(lambda read: read(), reads))
+
+
 def test_late_readers_leave_the_gateway_connections_for_others():
     [port] = free_ports(1)
     with Server("memory.limit=32mb", f"gateway.port={port}") as server, server.client() as c, \
             contextlib.ExitStack() as stack:
-        c("MSET", "small", NOISE[:10_000], "large", NOISE)
+        c("SET", "small", NOISE[:10_000])
+        c("RPUSH", "large", *[NOISE[:MB // 8]] * 48)
         wait_for("a checkpoint", lambda: c("SAVE"))
         c("DEBUG", "COOL")
         readers = [stack.enter_context(Client(port)) for _ in range(80)]
         for reader in readers[:20]:
-            reader.send("GET", "large")
+            reader.send("LRANGE", "large", 0, -1)
         wait_for("waiting replies", lambda: "so large replies wait: " in str(info(c)))
         for reader in readers[20:]:
-            reader.send("GET", "large")
+            reader.send("LRANGE", "large", 0, -1)
         check_equal(stack.enter_context(Client(port))("GET", "small"), NOISE[:10_000])
         answered = select.select([reader.socket for reader in readers], [], [], 0)[0]
         check(len(answered) < 40, f"it has waited for {len(answered)} large replies")

@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <array>
 #include <set>
 
 #include "store/key.h"
@@ -105,6 +106,22 @@ TEST_CASE("gateway: answers leave in the order of the requests (G1)") {
   w.a.set_script(named("a"));
   CHECK(w.gets(*client, "+a GET " + ka + "\r\n+b GET " + kb + "\r\n+PONG\r\n+a STRLEN " + ka +
                             "\r\n$1\r\nx\r\n"));
+}
+
+TEST_CASE("gateway: clients share one link, unless their node knows none") {
+  for (const bool takes_links : {true, false}) {
+    World w;
+    w.a.takes_links = takes_links;
+    const std::string key = key_of('a', 1);
+    const std::array clients = {w.client(), w.client()};
+    for (const auto& client : clients) client->send(encoded({"GET", key}));
+    for (const auto& client : clients) CHECK(w.gets(*client, "+a GET " + key + "\r\n"));
+    CHECK(w.gateway->context().link_to(w.a.address()).is_open() == takes_links);
+    w.sim.run_for(31'000);
+    CHECK(w.gateway->context().backends.size() == 1);  // It is the hub's; idle clients have none.
+    clients[0]->send(encoded({"GET", key}));
+    CHECK(w.gets(*clients[0], "+a GET " + key + "\r\n+a GET " + key + "\r\n"));
+  }
 }
 
 TEST_CASE("gateway: commands over many keys are split and merged") {

@@ -127,7 +127,7 @@ bool slot_argument(CommandContext& c, size_t i, SlotId* slot) {
 // that it takes for the primary, and a copy is nearer to the truth than nothing.
 Shard* shard_shown_for(CommandContext& c, SlotId slot) {
   Shard* shard = c.server.shards().of_slot(slot);
-  if (shard == nullptr || shard->serves() || c.client.carries_others()) return shard;
+  if (shard == nullptr || shard->serves() || c.client.is_gateway()) return shard;
   const ClusterMap& map = *c.server.hooks().cluster_map();
   const Member self = self_of(c);
   const auto mapped = std::ranges::find(map.shards, shard->id(), &ClusterShard::id);
