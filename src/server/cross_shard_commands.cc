@@ -123,7 +123,7 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
   return found;
 }
 
-// The clients of a gateway share its connection, so it is refused as soon as the lock is overdue.
+// A gateway retries by itself, so it is refused as soon as the lock is overdue.
 Session::Lock Session::lock_before(const Command& command, const ParsedRequest& parsed,
                                    const Route& route) {
   constexpr Duration kPatience = 5s;

@@ -109,7 +109,9 @@ uint64_t Executor::spare_memory() const {
 
 void Executor::run(CommandContext& context, MonoTime* clock_now) {
   const Command& command = context.command;
-  const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
+  // The home of a request over shards shows its commands, except those of its scripts.
+  const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin) &&
+                     (!context.origin.is_trial || context.in_script());
   const uint64_t errors_before = context.reply.error_count();
   const MonoTime start_time = *clock_now;
   // A command that waits for keys is shown when it comes and counted when it goes.

@@ -286,6 +286,7 @@ void Backend::send_greeting() {
 void Backend::greeted() {
   state_ = State::kReady;
   greeting_.forget_logins();
+  if (is_stream_ && is_admitted()) link_.has_admitted = true;
   if (!reads_) conn_->want_read(false);
   since_ = context_.reactor.clock().mono();
   not_before_ = {};

@@ -81,7 +81,10 @@ class Backend final : public ConnHandler, private ReplySink, private NodeLink::U
   bool is_in_memory() const { return link_.is_in_memory(); }
   bool is_stream() const { return is_stream_; }
   NodeLink& link() const { return link_; }
-  bool is_as_gateway() const { return greeting_.is_as_gateway(); }
+  // That the seeds take a gateway's secret does not show that they take its clients' commands.
+  bool is_admitted() const {
+    return connected() && !(greeting_.is_as_gateway() && context_.deployment.asks_seeds());
+  }
   // The node takes GATEWAY LISTEN and the like: it is no Redis, and the connection has a login.
   bool has_features() const { return connected() && greeting_.has_features(); }
   bool connected() const { return state_ == State::kReady; }

@@ -74,6 +74,7 @@ void NodeLink::on_readable() {
   is_plain_ = verdict != "+OK\r\n";
   if (!is_plain_ && !is_trusted()) {
     scripts.clear();
+    has_admitted = false;
     streams_ = std::make_shared<Multiplexer>(context_.reactor, std::move(conn_));
     made_at_ = used_at_ = doubted_at_ = streams_->heard_at();
   }

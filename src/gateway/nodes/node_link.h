@@ -69,6 +69,7 @@ class NodeLink final : public ConnHandler {
   void excuse(Duration time, MonoTime now) { dialled_at_ = std::min(dialled_at_ + time, now); }
 
   std::unordered_set<uint64_t> scripts;  // the serials of those that the node is known to have
+  bool has_admitted = false;             // The node has taken a login for clients on this link.
   uint64_t queued_bytes = 0;             // of requests; see Backend::count_queued()
   std::vector<uint64_t> throttled;       // the clients that wait for those to become fewer
 

@@ -60,12 +60,14 @@ std::string Nodes::why_not_ready() {
   if (topology.primaries().empty()) return "it does not know yet which nodes there are";
   if (!topology.complete()) return "some slots have no primary";
   for (GatewayNode* node : topology.primaries()) {
-    // That the seeds take a gateway's secret does not show that they take its clients' commands.
-    const bool reached = std::ranges::any_of(context.backends, [&](const Backend* backend) {
-      return backend->connected() && backend->address() == node->address &&
-             !(backend->is_as_gateway() && context.deployment.asks_seeds());
-    });
-    if (reached) continue;
+    const NodeLink& link = context.link_to(node->address);
+    const auto is_admitted = [&link](const Backend* each) {
+      return &each->link() == &link && each->is_admitted();
+    };
+    if ((link.is_open() && link.has_admitted) ||
+        std::ranges::any_of(context.backends, is_admitted)) {
+      continue;
+    }
     if (node->trial == nullptr) {
       BackendOptions how;
       how.takes_probes = true;

@@ -174,9 +174,21 @@ void CrossShardRequest::expect_room(size_t bytes) {
   if (bytes > charge_.bytes()) charge_.take(bytes - charge_.bytes());
 }
 
+// Monitors see each command once, as its client has sent it. A script shows itself.
+void CrossShardRequest::show(size_t place, const Command& command,
+                             std::span<const std::string_view> args) {
+  if (place < commands_shown_) return;
+  commands_shown_ = place + 1;
+  if (command.has(kSkipMonitor) || command.has(kAdmin) || command.has(kNoMandatoryKeys)) return;
+  FrontClient& client = context_.client;
+  client.front.show_to_monitors({client, command, args, context_.reply, context_.now_ms},
+                                client.settings.db, false);
+}
+
 // Like run_queue(), this returns whether the effects are to be kept.
 bool CrossShardRequest::run_alone() {
   const Command& command = context_.command;
+  show(0, command, args_);
   reply_ = run_one(context_, command, args_, command.flags, context_.reply.protocol()).value_or("");
   // DBSIZE comes alone only behind WITHIN, whose reply begins with the slots left out.
   if (command.on_all_keys() && reply_.starts_with(':')) reply_.insert(0, "*2\r\n$0\r\n\r\n");
@@ -229,6 +241,7 @@ bool CrossShardRequest::run_queue() {
                !denied.empty()) {
       reply = "-" + denied + "\r\n";
     } else {
+      show(i, command, args);
       reply = run_one(c, command, args, command.flags, c.reply.protocol());
     }
     if (!reply || i != done_ || !attempt().knows_all()) continue;
@@ -241,6 +254,7 @@ bool CrossShardRequest::run_queue() {
     attempt().mark();
     db_ = c.client.settings.db;
   }
+  if (done_ == queued.size()) show(done_, c.command, args_);
   return true;
 }
 

@@ -81,6 +81,7 @@ class CrossShardRequest final : public RequestGroup::Request {
   bool has_failed() const { return attempt().state() == Attempt::State::kFailed; }
   bool is_gathered() const { return queue_ != nullptr && queue_->is_gathered(); }
   void expect_room(size_t bytes);
+  void show(size_t place, const Command& command, std::span<const std::string_view> args);
   bool run_alone();
   bool run_queue();
   bool watch_is_broken();
@@ -112,9 +113,10 @@ class CrossShardRequest final : public RequestGroup::Request {
   std::optional<uint64_t> code_version_;  // of all scripts and functions, when its first began
   uint64_t waits_of_scripts_ = 0;
   bool abandons_script_ = false;
-  bool is_to_blame_ = false;  // for the failure of its attempt
-  size_t scripts_shown_ = 0;  // to monitors, counted by their places in the queue
-  bool stuck_ = false;        // in this run
+  bool is_to_blame_ = false;   // for the failure of its attempt
+  size_t scripts_shown_ = 0;   // to monitors, counted by their places in the queue
+  size_t commands_shown_ = 0;  // the same for the other commands
+  bool stuck_ = false;         // in this run
 };
 
 }  // namespace holdfast

@@ -124,7 +124,8 @@ def test_clients_that_block_watch_and_subscribe_need_no_further_connections(grou
         admin.pipeline([("PUBLISH", "news", "hello"), ("RPUSH", "jobs", *range(333)),
                         ("INCR", "watched")])
         check_equal(len({c.read()[1] for c in workers}), 333)
-        check_equal({c.pipeline([("MULTI",), ("GET", "k"), ("EXEC",)])[2] for c in watchers}, {None})
+        transaction = [("MULTI",), ("GET", "k"), ("EXEC",)]
+        check_equal({c.pipeline(transaction)[2] for c in watchers}, {None})
         check_equal({c.read()[2] for c in subscribers}, {b"hello"})
 
 
