@@ -18,8 +18,8 @@ constexpr std::array<std::string_view, 24> kCategories = {
     "pubsub",     "admin",       "fast",      "slow",        "blocking",  "dangerous",
     "connection", "transaction", "scripting", "json",        "search",    "bloom"};
 
-// Categories and commands that Holdfast lacks, of Redis 8.8, Valkey 9.1 and their modules. Rules
-// may name them, so that the ACL files of those servers load. Such a rule is kept, but allows and
+// Categories and commands that Holdfast lacks, of Redis 8.8, Valkey 9.1, their modules, and 0.3.0.
+// Rules may name them, so that the users of those servers load. Such a rule is kept, but allows and
 // forbids nothing.
 constexpr std::string_view kAbsent =
     " @array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
@@ -32,12 +32,12 @@ constexpr std::string_view kAbsent =
     "ft.del ft.dictadd ft.dictdel ft.dictdump ft.drop ft.explain ft.explaincli ft.get ft.hybrid "
     "ft.mget ft.profile ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.synadd ft.syndump "
     "ft.synupdate json.debug json.numpowby json.resp ft.aliasadd ft.aliasdel ft.aliasupdate "
-    "ft.alter ft.cursor ft.tagvals ";
+    "ft.alter ft.cursor ft.tagvals gateway|reach gateway|resume ";
 // Of these families Holdfast has no command, so a mistyped name cannot leave one allowed.
 constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.",  "search.",
                                                 "tdigest.", "timeseries.", "topk.", "ts."};
 
-constexpr std::string_view kCommandsOf04 = " gateway|health ";
+constexpr std::string_view kCommandsOf04 = " gateway|health gateway|link gateway|show ";
 
 bool is_listed(std::string_view list, const std::string& name) {
   return list.find(" " + name + " ") != std::string_view::npos;

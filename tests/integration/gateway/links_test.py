@@ -183,6 +183,11 @@ def test_a_slow_reader_gets_all_its_replies_through_a_failover():
             check(all(c.read() == value for _ in range(299)), "another value")
 
 
+def test_a_rule_may_name_what_only_the_gateways_of_the_last_release_send(group):
+    with connect(group.gateways[group.lead]) as c:
+        check_equal(c("ACL", "SETUSER", "old", "+gateway|reach", "+gateway|resume"), "OK")
+
+
 def test_a_stream_has_only_the_rights_of_its_login_and_hides_no_write():
     def frame(kind, data=b""):
         return (1 | kind << 32 | len(data) << 40).to_bytes(8, "little") + data
