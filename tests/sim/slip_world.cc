@@ -384,7 +384,12 @@ void SlipWorld::settle(Side& side) {
   constexpr int64_t kRecoveryMs = 20'000;
   for (int64_t ms = 0; ms < kRecoveryMs; ms += kRoundMs) {
     write_for(kRoundMs, true);
-    if (complaint(side).empty()) return note(side.name + " is well");
+    const std::string wrong = complaint(side);
+    if (wrong.empty()) return note(side.name + " is well");
+    // A clone expects the lone gateway of its original, and the manual says to forget that.
+    if (&side == &staging_ && wrong.contains("gateway 8 (10.0.0.8:6379) is gone")) {
+      for (size_t i = 0; i < kCopies; ++i) ask(side.sites[i], kOwnPort, {"NODE", "FORGET", "8"});
+    }
   }
   throw Violation(side.name + " does not get well" + complaint(side));
 }
