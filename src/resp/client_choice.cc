@@ -153,8 +153,27 @@ std::string ClientChoice::parse_value(std::string_view value, Filter* filter) co
   return {};
 }
 
+// Those that the filter ID names come in its order.
+std::vector<ClientConn*> ClientChoice::candidates() const {
+  std::vector<ClientConn*> found;
+  for (const int64_t id : ids_) {
+    ClientConn* client = clients_.find(static_cast<uint64_t>(id));
+    if (client == nullptr && of_gateway_ != nullptr) {
+      client = of_gateway_->find(static_cast<uint64_t>(id));
+    }
+    if (client != nullptr) found.push_back(client);
+  }
+  for (const Clients* each : {&clients_, of_gateway_}) {
+    if (each == nullptr || !ids_.empty()) continue;
+    for (const auto& [id, client] : each->all()) found.push_back(client.get());
+  }
+  return found;
+}
+
 bool ClientChoice::has(const ClientConn& client, const ClientFacts& facts) const {
   if (client.closing() || (skip_me_ && &client == me_)) return false;
+  // Only the link of this process's gateway has no socket.
+  if (of_gateway_ != nullptr && client.is_stream && client.conn().fd() < 0) return false;
   return std::ranges::all_of(tests_, [&facts](const auto& entry) {
     const auto& [kind, test] = entry;
     const bool negated = kind.second;
@@ -164,25 +183,19 @@ bool ClientChoice::has(const ClientConn& client, const ClientFacts& facts) const
 
 std::string ClientChoice::lines() const {
   std::string text;
-  const auto add = [&](const ClientConn& client) {
-    const ClientFacts facts = client.facts();
-    if (has(client, facts)) text += client_line(facts, now_ms_);
-  };
-  if (ids_.empty()) {
-    for (const auto& [id, client] : clients_.all()) add(*client);
-  }
-  for (const int64_t id : ids_) {
-    if (const ClientConn* client = clients_.find(static_cast<uint64_t>(id))) add(*client);
+  for (const ClientConn* client : candidates()) {
+    const ClientFacts facts = client->facts();
+    if (has(*client, facts)) text += client_line(facts, now_ms_);
   }
   return text;
 }
 
 int64_t ClientChoice::close() const {
   int64_t closed = 0;
-  for (const auto& [id, client] : clients_.all()) {
+  for (ClientConn* client : candidates()) {
     if (!has(*client, client->facts())) continue;
-    closed += client->origin == nullptr ? 1 : 0;  // A gateway's client outlives its stream.
-    if (client.get() == me_) {
+    closed += client->origin == nullptr ? 1 : 0;  // A remote client outlives its stream.
+    if (client == me_) {
       client->close_after_reply();
     } else {
       client->close_now("CLIENT KILL");

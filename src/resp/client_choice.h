@@ -17,9 +17,11 @@ namespace holdfast {
 
 class ClientChoice {
  public:
-  // `me` has sent the command; null if a client of another gateway has.
-  ClientChoice(const Clients& clients, const ClientConn* me, int64_t now_ms)
-      : clients_(clients), me_(me), now_ms_(now_ms) {}
+  // `me` has sent the command; null if a client of another gateway has. At a node, `of_gateway` are
+  // the clients of the gateway in its process, which take the place of their streams.
+  ClientChoice(const Clients& clients, const ClientConn* me, int64_t now_ms,
+               const Clients* of_gateway = nullptr)
+      : clients_(clients), of_gateway_(of_gateway), me_(me), now_ms_(now_ms) {}
 
   // Each takes all arguments of its command, which must outlive the choice. Returns the error to be
   // answered if they are wrong, else an empty string.
@@ -42,9 +44,11 @@ class ClientChoice {
   std::string parse_filters(std::span<const std::string_view> args);
   std::string parse_ids(std::span<const std::string_view>* args, Filter* filter);
   std::string parse_value(std::string_view value, Filter* filter) const;
+  std::vector<ClientConn*> candidates() const;
   bool has(const ClientConn& client, const ClientFacts& facts) const;
 
   const Clients& clients_;
+  const Clients* const of_gateway_;
   const ClientConn* const me_;
   const int64_t now_ms_;
   bool kills_ = false;

@@ -21,8 +21,13 @@ namespace {
 
 // --- choosing clients ---
 
-void kill_clients(Call& c) {
-  ClientChoice choice(c.client.clients(), &c.client, c.now_ms);
+const Clients* clients_of_gateway(const CommandContext& c) {
+  const Front* gateway = c.server.hooks().gateway;
+  return gateway == nullptr ? nullptr : &gateway->clients();
+}
+
+void kill_clients(CommandContext& c) {
+  ClientChoice choice(c.client.clients(), &c.client, c.now_ms, clients_of_gateway(c));
   const std::string error = choice.parse_kill(c.args);
   if (!error.empty()) return c.fail(error);
   const int64_t closed = choice.close();
@@ -31,8 +36,8 @@ void kill_clients(Call& c) {
   c.reply.ok();
 }
 
-void client_list(Call& c) {
-  ClientChoice choice(c.client.clients(), &c.client, c.now_ms);
+void client_list(CommandContext& c) {
+  ClientChoice choice(c.client.clients(), &c.client, c.now_ms, clients_of_gateway(c));
   const std::string error = choice.parse_list(c.args);
   if (!error.empty()) return c.fail(error);
   c.reply.verbatim("txt", choice.lines());
@@ -126,6 +131,21 @@ void unpause(Call& c) {
   c.reply.ok();
 }
 
+// A client of this process's gateway waits on its stream, which has its address. Those of a unix
+// socket cannot be told apart by that.
+Session* session_with_id(CommandContext& c, uint64_t client_id) {
+  if (Session* own = c.server.session(client_id)) return own;
+  const Clients* of_gateway = clients_of_gateway(c);
+  const ClientConn* client = of_gateway == nullptr ? nullptr : of_gateway->find(client_id);
+  if (client == nullptr || client->address().is_unix()) return nullptr;
+  const Address& at = client->address();
+  for (Session& each : c.server.sessions()) {
+    const bool is_its = each.address().port == at.port && each.address().host == at.host;
+    if (each.is_stream && is_its && each.waits_by_command()) return &each;
+  }
+  return nullptr;
+}
+
 void unblock(CommandContext& c) {
   if (c.argc() > 4) return fail_subcommand(c);
   const bool with_error = c.is(3, "ERROR");
@@ -134,7 +154,7 @@ void unblock(CommandContext& c) {
   }
   int64_t client_id;
   if (!c.integer(2, &client_id)) return;
-  Session* session = client_id > 0 ? c.server.session(static_cast<uint64_t>(client_id)) : nullptr;
+  Session* session = client_id > 0 ? session_with_id(c, static_cast<uint64_t>(client_id)) : nullptr;
   const bool waits = session != nullptr && session->waits_by_command();
   const std::string_view error = with_error ? errors::kUnblocked : std::string_view();
   c.reply.integer(waits && session->end_block(error) ? 1 : 0);
