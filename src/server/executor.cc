@@ -145,9 +145,9 @@ void Executor::run(CommandContext& context, MonoTime* clock_now) {
       count_cost(context, took, output.position() - start);
     }
   }
-  if (front_.monitored() && shown && !runs_again && !context.starts_over()) {
-    context.show_to_monitors();
-  }
+  if (!front_.monitored() || !shown || runs_again || context.starts_over()) return;
+  // A stream's MULTI may begin a batch, which no client has sent, so it is left to EXEC.
+  if (!client.is_stream || command.spec.name != "multi") context.show_to_monitors();
 }
 
 // The size of a reply shows only when it has been made. EXEC is taken back by one of its commands.

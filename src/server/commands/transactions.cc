@@ -59,6 +59,11 @@ void run_queued(CommandContext& c, const Command& command, std::span<const std::
 
 void exec_command(CommandContext& c) {
   if (!c.client.in_multi) return c.fail(errors::kExecWithoutMulti);
+  if (c.client.is_stream && c.client.front.monitored()) {
+    constexpr std::string_view kMulti[] = {"MULTI"};
+    const Command& opening = *c.server.commands().find(kMulti[0]);
+    CommandContext(c, c.reply, opening, kMulti, false).show_to_monitors();
+  }
   Transaction& transaction = session_of(c).transaction();
   if (c.client.multi_refused) {
     c.client.discard_transaction();

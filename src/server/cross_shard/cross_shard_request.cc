@@ -226,6 +226,10 @@ bool CrossShardRequest::run_queue() {
     return false;
   };
   if (done_ == 0 && script_ == nullptr) {
+    constexpr std::string_view kMulti[] = {"MULTI"};
+    if (c.client.is_stream && !is_gathered()) {
+      show(0, *c.client.clients().commands().find(kMulti[0]), kMulti);
+    }
     if (watch_is_broken()) return give_up(c.reply.resp3() ? "_\r\n" : "*-1\r\n");
     reply_ = "*" + std::to_string(queued.size() - first) + "\r\n";
   }
@@ -241,7 +245,7 @@ bool CrossShardRequest::run_queue() {
                !denied.empty()) {
       reply = "-" + denied + "\r\n";
     } else {
-      show(i, command, args);
+      show(1 + i, command, args);
       reply = run_one(c, command, args, command.flags, c.reply.protocol());
     }
     if (!reply || i != done_ || !attempt().knows_all()) continue;
@@ -254,7 +258,7 @@ bool CrossShardRequest::run_queue() {
     attempt().mark();
     db_ = c.client.settings.db;
   }
-  if (done_ == queued.size()) show(done_, c.command, args_);
+  if (done_ == queued.size() && !is_gathered()) show(1 + done_, c.command, args_);
   return true;
 }
 
