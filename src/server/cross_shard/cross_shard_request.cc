@@ -11,6 +11,7 @@
 #include "server/cross_shard/branch_runner.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/cross_shard/shard_calls.h"
+#include "server/executor.h"
 #include "server/rollback.h"
 
 namespace holdfast {
@@ -117,6 +118,13 @@ void CrossShardRequest::write_reply() {
   HF_ASSERT(script_ == nullptr);
   context_.client.settings.db = db_;
   context_.reply.output().append(reply_);
+  if (context_.command.has(kSkipSlowlog)) return;
+  // A shard logs only its own part, and does not know the client.
+  const FrontClient& client = context_.client;
+  const Options& options = context_.options();
+  context_.executor.logs().slow.record(args_, context_.now_ms / 1000, took_ / 1us,
+                                       options.slowlog_slower_than_us, options.slowlog_max_len,
+                                       client.address().to_string(), client.settings.name);
 }
 
 void CrossShardRequest::fail(std::string_view error) {
@@ -144,10 +152,13 @@ void CrossShardRequest::begin_anew() {
   db_ = first_db_;
   reply_.clear();
   code_version_.reset();
+  began_at_.reset();
 }
 
 // A round does not go through the session, which would parse and check the whole request again.
 CrossShardRequest::Progress CrossShardRequest::run() {
+  Clock& clock = host_.reactor.clock();
+  if (!began_at_) began_at_ = clock.mono();
   stuck_ = false;
   context_.client.settings.db = db_;
   context_.origin.cross_shard = this;
@@ -167,6 +178,7 @@ CrossShardRequest::Progress CrossShardRequest::run() {
   context_.origin.replays = false;
   context_.client.settings.db = first_db_;
   if (stuck_ || has_failed()) return Progress::kStuck;
+  took_ = clock.mono() - *began_at_;
   return keeps ? Progress::kKeeps : Progress::kDrops;
 }
 

@@ -105,6 +105,10 @@ class CrossShardRequest final : public RequestGroup::Request {
   const Allowance::Spare spare_;
   Charge charge_{context_.origin.request.budget, spare_};  // that, or the results of its calls
 
+  // The slow log counts the rounds of the last attempt until the reply is known, but no commit.
+  std::optional<MonoTime> began_at_;
+  Duration took_{};
+
   // Where the next run of EXEC begins: behind the commands whose replies are all known.
   size_t done_ = 0;
   int db_;
