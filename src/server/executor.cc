@@ -82,6 +82,8 @@ uint64_t Executor::spare_memory() const {
   const Command& command = context.command;
   // TAG and WITHIN belong to the command behind them.
   const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
+  // A gateway opens its link with two commands, which come before it has any stream.
+  if (is_prefix && command.full_name.starts_with("gateway|")) return;
   if (!is_prefix) ++stats_.commands_processed;
   stats_.calls.ran(command, took);
   // Errors of nested commands are theirs.

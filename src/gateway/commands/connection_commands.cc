@@ -46,6 +46,7 @@ Async<> select_database(GatewaySession& session, ClientRequest& request) {
     if (!links.have_state()) highest = std::max(highest, database);
   }
   links.enter_database(database);
+  session.front.stats().calls.ran(*request.command, 0s);
   session.replies.ok();
 }
 
