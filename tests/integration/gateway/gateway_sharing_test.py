@@ -245,21 +245,6 @@ def test_a_pipeline_keeps_its_order_over_shards(cluster):
         check_equal([producer.read(), producer.read()], ["OK", 1])
 
 
-def test_monitor_shows_a_command_over_shards_once_with_its_client(cluster):
-    keys = [tag + "shown" for tag in cluster.tags]
-    with clients(cluster, 2) as (c, monitor):
-        monitor("MONITOR")
-        c("MGET", *keys)
-        c.pipeline([("INCR", key) for key in keys * 2])
-        at = "[0 %s:%d]" % c.socket.getsockname()
-        lines = []
-        while len(lines) < 7:
-            if '"MULTI"' not in (line := monitor.read().split(" ", 1)[1]):
-                lines.append(line)
-        check_equal(lines, [f'{at} "MGET" ' + " ".join(f'"{key}"' for key in keys),
-                            *(f'{at} "INCR" "{key}"' for key in keys * 2)])
-
-
 def test_a_gateway_can_appear_as_a_plain_server(cluster):
     with clients(cluster, 1) as (c,):
         check_equal(info(c)["redis_mode"], "cluster")

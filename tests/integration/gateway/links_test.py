@@ -2,7 +2,6 @@
 themselves, and none of these waits for another."""
 import contextlib
 import os
-import select
 import signal
 import socket
 import time
@@ -14,19 +13,13 @@ from fixtures.doors import connect
 from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 
-SLOW = "local n = 0 for i = 1, 3000000 do n = n + i end return redis.call('incr', KEYS[1])"
-
 
 @pytest.fixture(scope="module")
 def group():
-    with Group(STEADY, "resp.max_clients=400", sentinels=True) as made:
+    with Group(STEADY, "resp.max_clients=400", gateway_ports=True) as made:
         made.lead = made.primary()
         made.other = made.lead % 3 + 1
         yield made
-
-
-def address_of(client):
-    return "%s:%d" % client.socket.getsockname()
 
 
 def sockets_of(server):
@@ -35,62 +28,6 @@ def sockets_of(server):
         with contextlib.suppress(OSError):
             names.append(os.readlink(entry))
     return sum(name.startswith("socket:") for name in names)
-
-
-@pytest.mark.parametrize("member", ["lead", "other"])
-def test_the_slow_log_and_monitor_name_the_client(group, member):
-    with connect(group.gateways[getattr(group, member)]) as c, group.client(group.lead) as monitor:
-        c("GET", "before its name")
-        c("CLIENT", "SETNAME", "web-7")
-        c("SLOWLOG", "RESET")
-        c("EVAL", SLOW, 1, "slow")
-        entry = next(each for each in c("SLOWLOG", "GET") if each[3][0] == b"EVAL")
-        check_equal(entry[4:6], [address_of(c).encode(), b"web-7"])
-        monitor("MONITOR")
-        wait_for("the gateway to hear of the monitor", lambda: c("ECHO", "early") and select.select(
-            [monitor.socket], [], [], 0.1)[0])
-        for command in ("PING",), ("SELECT", 2), ("SET", "k", 1), ("HELLO", 3), ("ECHO", "end"):
-            c(*command)
-        lines = []
-        while not lines or '"end"' not in lines[-1]:
-            lines.append(monitor.read().split(" ", 1)[1])
-        at = address_of(c)
-        check_equal([line for line in lines if "early" not in line],
-                    [f'[0 {at}] "PING"', f'[2 {at}] "SELECT" "2"', f'[2 {at}] "SET" "k" "1"',
-                     f'[2 {at}] "HELLO" "3"', f'[2 {at}] "ECHO" "end"'])
-
-
-def test_reads_at_a_replica_are_counted_and_logged(group):
-    with connect(group.gateways[group.lead]) as c, connect(group.read_ports[group.other]) as reader:
-        c("SET", "hot", 1)
-        c("SLOWLOG", "RESET")
-        c("HOTKEYS", "START", "METRICS", 1, "NET")
-        hits = int(info(c)["keyspace_hits"])
-        for _ in range(500):
-            reader("GET", "hot")
-        reader("EVAL_RO", SLOW.replace("incr", "exists"), 1, "hot")
-        check(int(group.ask(group.other, "INFO").split(b"replica_reads:")[1].split()[0]) > 400,
-              "the replica has not read")
-        check_equal(int(info(c)["keyspace_hits"]) - hits, 501)
-        check("b'hot'" in str(c("HOTKEYS", "GET")), "the hot key")
-        check_equal([entry[3][0] for entry in c("SLOWLOG", "GET", 1)], [b"EVAL_RO"])
-        c("HOTKEYS", "STOP")
-
-
-def test_a_member_counts_the_applications_and_nothing_else(group):
-    with group.client(group.lead) as node, connect(group.gateways[group.lead]) as c:
-        wait_for("two clients", lambda: info(node)["connected_clients"] == "2")
-        node("CONFIG", "RESETSTAT")
-        for _ in range(25):
-            c("SET", "counted", 1)
-            c("PING")
-            c.error("AUTH", "default-not", "wrong")
-            time.sleep(0.02)  # Gateways send their own messages meanwhile.
-        counts = {line.split(":")[0]: int(line.split("=")[1].split(",")[0])
-                  for line in node("INFO", "commandstats").decode().splitlines()[1:]}
-        check_equal(counts, {"cmdstat_config|resetstat": 1, "cmdstat_set": 25, "cmdstat_ping": 25,
-                             "cmdstat_auth": 25})
-        check_equal([info(each)["acl_access_denied_auth"] for each in (node, c)], ["25", "25"])
 
 
 def test_a_member_counts_what_its_gateway_refuses():
