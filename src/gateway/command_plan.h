@@ -87,7 +87,7 @@ struct CommandPlan {
   uint8_t step = 1;         // kSplit: arguments a key has
   uint8_t tail = 0;         // kSplit: arguments after the last key, which each part gets
   bool alone = false;       // nothing else of the session may be on its way
-  bool waits = false;       // It may take long, so it goes apart from other clients' commands.
+  bool waits = false;       // It may take long, so its node must not be taken for silent.
   bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // a node can run it in a transaction; otherwise it runs after it

@@ -22,8 +22,8 @@ namespace {
 
 // Nothing if the command has been answered with a node's error.
 //
-// A search may take long, so it goes apart. Any of these commands may be sent twice, because a node
-// that has done its part already only says so.
+// A search may take long, so its node must not be taken for silent. Any of these commands may be
+// sent twice, because a node that has done its part already only says so.
 Async<std::optional<std::string>> ask_every_slot(GatewaySession& session, CommandArgs args,
                                                  Merge merge, Trait trait = Trait::kNone) {
   const CommandPlan plan{.route = CommandRoute::kAll,
