@@ -181,7 +181,7 @@ class RandomMessages {
     }
   }
   void fill(Figures& b) {
-    if (random_.one_in(2)) b.more = MoreFigures{number(), number(), {{text(20), number()}}};
+    if (random_.one_in(2)) b.more = MoreFigures{number(), number()};
     if (b.more && coin()) {
       b.more->usage = {number(),
                        number(),
@@ -340,10 +340,7 @@ class MessageText {
   }
   void show(const Figures& b) {
     if (b.more && b.more->usage) show(*b.more->usage);
-    if (b.more) {
-      add(b.more->device_bytes, b.more->device_free_bytes);
-      for (const auto& [address, count] : b.more->links) add(address, count);
-    }
+    if (b.more) add(b.more->device_bytes, b.more->device_free_bytes);
     add(b.url, b.commands, b.clients, b.commit_median_us, b.commit_p99_us, b.memory_bytes,
         b.disk_bytes);
     for (const ShardFigures& one : b.shards) add(uint64_t{one.shard}, one.last, one.keys);

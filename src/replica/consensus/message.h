@@ -313,10 +313,7 @@ struct UsageFigures {
   std::vector<std::string> problem_names = {};  // of Figures::problems
 };
 struct MoreFigures {
-  static constexpr size_t kMaxLinks = 1024;
   uint64_t device_bytes = 0, device_free_bytes = 0;  // of its file system; both 0: not known
-  // The connections of its gateway, by the address of the node that counts them as clients.
-  std::map<std::string, uint64_t> links;
   std::optional<UsageFigures> usage = {};
 };
 // Of one node, in the last second.

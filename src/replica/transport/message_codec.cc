@@ -320,13 +320,12 @@ void figures_bulk(Fields& io, Figures& m) {
   if (!io.goes_on(m.more.has_value())) return;
   MoreFigures& more = m.more ? *m.more : m.more.emplace();
   io.numbers(more.device_bytes, more.device_free_bytes);
-  std::vector<std::pair<std::string, uint64_t>> links(more.links.begin(), more.links.end());
-  for (auto& [address, count] : io.list(links, MoreFigures::kMaxLinks)) {
+  // A node of 0.3.0 lists the connections of its gateway here, and expects such a list.
+  constexpr size_t kMaxUnused = 1024;
+  std::vector<std::pair<std::string, uint64_t>> unused;
+  for (auto& [address, count] : io.list(unused, kMaxUnused)) {
     io.text(address, Figures::kMaxText);
     io.number(count);
-    if (!io.reads()) continue;
-    io.require(more.links.empty() || more.links.rbegin()->first < address);
-    more.links[address] = count;
   }
   if (!io.goes_on(more.usage.has_value())) return;
   fields(io, more.usage ? *more.usage : more.usage.emplace());
