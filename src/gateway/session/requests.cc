@@ -33,7 +33,13 @@ bool changes_something(const Command& command) {
 
 void GatewaySession::refuse(const Command* command, std::string_view reason) {
   last_command = command;
-  replies.error(front.note_refusal(*this, command, reason));
+  const std::string error = front.note_refusal(*this, command, reason);
+  replies.error(error);
+  // No node sees this request, so the one in this process counts it.
+  if (ServerStats* stats = gateway.node_stats) {
+    if (command != nullptr) ++stats->calls.of(*command).rejected;
+    stats->calls.count_error(error_code(error));
+  }
 }
 
 // Clients do not expect MULTI or SELECT to fail for want of a node. The commands that follow must
@@ -355,6 +361,10 @@ void GatewaySession::run_here(const ClientRequest& request) {
     if (to.error_count() == errors_before) return;
     ++calls.of(command).failed;
     calls.count_error(to.last_error_code());
+    if (ServerStats* stats = gateway.node_stats) {
+      ++stats->calls.of(command).failed;
+      stats->calls.count_error(to.last_error_code());
+    }
   };
   const std::string name = settings.name;
   replies.answer(run, &command);

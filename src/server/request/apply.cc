@@ -211,6 +211,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   if (watches) transaction().watcher = GatewayLink::watcher_name(number);
   if (goes_into_queue(command, number)) {
     request.number = number;  // it is EXEC's
+    last_command = &command;
     const size_t before = transaction().queued_bytes();
     transaction().queue(command, args, route, multi_refused);
     // Unlike refuse(), this keeps the number, so an EXEC that has run before gets its stored reply.
