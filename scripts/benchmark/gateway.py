@@ -1,14 +1,15 @@
 """Section gateway: the rate through a gateway, beside the rate of the same store without one.
 
-It prints a table for a separate gateway in front of the engine mem, one for the primary's own
-gateway in a group, and one for a separate gateway in front of a shard with three durable copies.
-A gateway numbers each write so that it takes effect exactly once. That adds about 30 bytes and the
-reply to a SET's log entry, and about 90 bytes to the traffic between gateway and node. The column
-"unnumbered" shows a gateway that does not do this.
+It prints a table for a separate gateway in front of the engine mem, and one for a separate gateway
+in front of a shard with three durable copies. A third compares processor time at the primary's own
+gateway in a group. A separate gateway numbers each write so that it takes effect exactly once. That
+adds about 30 bytes and the reply to a SET's log entry, and about 90 bytes to the traffic between
+gateway and node. The column "unnumbered" shows a gateway that does not do this.
 """
 import argparse
 import contextlib
 import pathlib
+import statistics
 import subprocess
 from collections.abc import Iterator, Sequence
 
@@ -40,6 +41,11 @@ OWN = [
     ("GET P=16", ["-t", "get", "-P", "16"], 0.5),
     ("SET P=1", ["-t", "set"], 0.05),
     ("GET P=1", ["-t", "get"], 0.1),
+    ("SET P=1 c=1", ["-t", "set", "-c", "1"], 0.002),
+    ("GET P=1 c=1", ["-t", "get", "-c", "1"], 0.01),
+    ("SET 100 KB", ["-t", "set", "-d", "100000", "-r", "100"], 0.002),
+    ("GET 100 KB", ["-t", "get", "-d", "100000", "-r", "100"], 0.01),
+    ("EVAL P=16", ["-P", "16", "EVAL", "return redis.call('incr', KEYS[1])", "1", "n"], 0.1),
 ]
 # By default, a pipeline in a cluster takes a round trip for each slot, which hides all other costs.
 UNORDERED = "gateway.ordered=no"
@@ -112,10 +118,23 @@ def cluster(options: argparse.Namespace, directory: pathlib.Path) -> None:
 
 
 def own_gateway(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    """The primary's processor time for a command, at its gateway and at its own port in turns."""
     group = Group(directory, options.holdfast_set, gateways=True)
-    table_head(["through", "direct"])
-    compare([Node("own gateway", group.gateways[group.port]), Node("primary", group.port)],
-            wanted(OWN, options.only), options)
+    primary = next(node for node in group.nodes if node.port == group.port)
+    ports = Node("own gateway", group.gateways[group.port]), Node("primary", group.port)
+
+    def cost(port: Node, args: Sequence[str], requests: int) -> float:
+        before = primary.processor_s()
+        benchmark(port, args, requests, options.keys)
+        return (primary.processor_s() - before) / requests * 1e6
+
+    print(f"{'us a command':<16}{'gateway':>10}{'own port':>10}{'ratio':>8}")
+    for name, args, share in wanted(OWN, options.only):
+        runs = [[cost(port, args, int(options.requests * share)) for port in ports]
+                for _ in range(options.runs)]
+        through, own = map(statistics.median, zip(*runs))
+        ratio = statistics.median(first / second for first, second in runs)
+        print(f"{name:<16}{through:>10.2f}{own:>10.2f}{ratio:>8.2f}", flush=True)
     group.stop()
 
 

@@ -27,11 +27,12 @@ uint64_t Histogram::upper_bound_of(int bucket) {
   return lowest + ((uint64_t{1} << shift) - 1);
 }
 
-void Histogram::record(uint64_t value) {
+void Histogram::record(uint64_t value, uint64_t times) {
+  constexpr uint64_t kFull = std::numeric_limits<uint32_t>::max();  // rather than around to 0
   uint32_t& bucket = buckets_[static_cast<size_t>(bucket_of(value))];
-  if (bucket != std::numeric_limits<uint32_t>::max()) ++bucket;  // full rather than around to 0
-  ++count_;
-  sum_ += value;
+  bucket = static_cast<uint32_t>(std::min(bucket + times, kFull));
+  count_ += times;
+  sum_ += value * times;
   max_ = std::max(max_, value);
 }
 

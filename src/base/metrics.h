@@ -13,7 +13,7 @@ using Counter = uint64_t;
 
 class Histogram {
  public:
-  void record(uint64_t value);
+  void record(uint64_t value, uint64_t times = 1);
   void reset();
   void add(const Histogram& other);
   // What was recorded since it was as `earlier`; max() is that of all.

@@ -156,6 +156,8 @@ enum class Mutant {
   kWatchPastPledge,     // T1
   kRereadBehindWrite,   // G2
   kOvertakeScript,      // G2
+  kTrustDeposedLog,     // G10
+  kRepeatDirect,        // G10
   // Faults by which overload once took nodes down.
   kOfOverload = 800,
   kAdmitAll,         // C32

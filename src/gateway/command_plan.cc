@@ -244,6 +244,9 @@ void complete(const Command& command, CommandPlan& plan) {
                            command.has(kPubSub) || (command.spec.categories & kCatDangerous) != 0);
   plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || describes_cluster ||
                     (is_here && plan.here != nullptr);
+  plan.is_direct = plan.goes_by_keys() && command.spec.keys[0].has_keys() && plan.here == nullptr &&
+                   plan.script == ScriptUse::kNone && !plan.is_unusual && !plan.alone &&
+                   !plan.waits && !command.audited;
 }
 
 }  // namespace

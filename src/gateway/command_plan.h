@@ -101,6 +101,7 @@ struct CommandPlan {
   bool needs_shape = false, needs_map = false;
   bool needs_permission = false;  // A node has to say whether a user that only it knows may run it.
   bool is_unusual = false;        // It needs more checks than a GET. CommandPlans sets this.
+  bool is_direct = false;         // It only has to reach its keys (direct.h). Likewise.
   // Runs the command outside of MULTI, in several steps if need be. With kHere and none, the
   // handler that servers have is run.
   Handler here = nullptr;

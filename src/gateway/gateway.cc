@@ -177,7 +177,7 @@ Sentinel::Hooks Gateway::sentinel_hooks() {
           .on_cut_off =
               [this, listens](bool again) {
                 for (GatewaySession& session : sessions()) {
-                  if (again ? !session.delivery.idle() : !listens(session))
+                  if (again ? !session.is_answered() : !listens(session))
                     session.close_after_reply();
                 }
               }};
@@ -232,7 +232,7 @@ void Gateway::stop_serving() {
 bool Gateway::drained() const {
   if (is_stopping_ && !front_.clients().stopping()) return false;
   return std::ranges::all_of(sessions(), [](const GatewaySession& session) {
-    return (session.delivery.idle() || session.waits_for_others()) && session.sent_all();
+    return (session.is_answered() || session.waits_for_others()) && session.sent_all();
   });
 }
 
@@ -244,9 +244,14 @@ std::string Gateway::why_not_ready() {
   return nodes_.why_not_ready();
 }
 
+void Gateway::take_back() {
+  for (GatewaySession& session : sessions()) session.take_back();
+}
+
 void Gateway::serve_while_busy(const BusyNode& node) {
   busy_node = &node;
   clients().accept_waiting();
+  clients().run_gathered();
   for (GatewaySession& session : sessions()) {
     if (!session.closing()) session.on_readable();
   }

@@ -38,6 +38,7 @@
 namespace holdfast {
 
 class JointReads;
+class Server;
 
 struct GatewayHooks {
   // The primary of a shard cannot be reached, broke its connection, or does not answer.
@@ -90,6 +91,8 @@ class Gateway {
   using BusyNode =
       std::function<void(std::string_view user, const Command&, CommandArgs, ReplyWriter&)>;
   void serve_while_busy(const BusyNode& node);
+  // That node may never commit what the direct requests of clients wait for.
+  void take_back();
   // Takes over users and settings, unless it has newer ones; see SharedKeeper::Hooks.
   void adopt(const SharedState& state, bool catching_up);
 
@@ -125,7 +128,7 @@ class Gateway {
   // No command has to wait for a map or for the users.
   bool is_ready() const { return is_ready_ && busy_node == nullptr; }
   const BusyNode* busy_node = nullptr;      // only within serve_while_busy()
-  ServerStats* node_stats = nullptr;        // of the node around this gateway, while there is one
+  Server* own_node = nullptr;               // around this gateway, while there is one
   bool has_own_settings = false;            // that CONFIG SET has changed
   int highest_database = 0;                 // that a node has let the gateway's own user select
   std::shared_ptr<JointReads> joint_reads;  // null before the first

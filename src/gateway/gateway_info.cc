@@ -18,6 +18,7 @@
 #include "server/metrics/memory_report.h"
 #include "server/metrics/notice_figures.h"
 #include "server/metrics/server_metrics.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {
@@ -211,6 +212,10 @@ void gateway_section(const GatewayFigures& own, const GatewayStats& stats, Metri
             "ASK replies from nodes.");
   t.counter("gateway_joint_reads", "holdfast_gateway_joint_reads_total", stats.joint_reads,
             "Reads over several shards that went together with those of other clients.");
+  t.counter("gateway_direct", "holdfast_gateway_direct_total", stats.direct,
+            "Forwarded commands that the node of this process has run without a message.");
+  t.counter("gateway_taken_back", "holdfast_gateway_taken_back_total", stats.taken_back,
+            "Such commands that were not committed when that node ceased to be the primary.");
   t.counter("gateway_sent_to_primary", "holdfast_gateway_sent_to_primary_total",
             stats.sent_to_primary, "Reads that the nearest copy has left to the primary.");
   t.counter("gateway_given_up", "holdfast_gateway_given_up_total", stats.given_up,
@@ -391,11 +396,11 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   if (t.section("Stats")) {
     // Only primaries are asked for their figures, so a replica's reads count at its gateway.
     const bool is_replica =
-        node_stats != nullptr &&
+        own_node != nullptr &&
         std::ranges::count(topology().primaries(), options_.cluster_node, &GatewayNode::id) == 0 &&
         !context().is_in_single_server();
-    front_.stats().keyspace_hits = is_replica ? node_stats->keyspace_hits : 0;
-    front_.stats().keyspace_misses = is_replica ? node_stats->keyspace_misses : 0;
+    front_.stats().keyspace_hits = is_replica ? own_node->stats().keyspace_hits : 0;
+    front_.stats().keyspace_misses = is_replica ? own_node->stats().keyspace_misses : 0;
     stats_section(front_.stats(),
                   {.clients = clients().stats, .errors = front_.stats().calls.error_replies()}, t);
   }

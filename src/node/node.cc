@@ -33,7 +33,10 @@ Node::Node(NodeSystem system, Options& options)
       role_(make_role()) {}
 
 Node::~Node() {
-  if (system_.gateway != nullptr) system_.gateway->node_stats = nullptr;
+  if (Gateway* gateway = system_.gateway) {
+    gateway->take_back();
+    gateway->own_node = nullptr;
+  }
   if (!in_order_) return;
   if (commits_ != nullptr) commits_->close();
   engine_->close();  // no sooner: what is under way goes on asking it until now
@@ -329,6 +332,7 @@ Status Node::make_server() {
   }
   if (Gateway* gateway = system_.gateway) {
     hooks.gateway = &gateway->front();
+    hooks.take_back = [gateway] { gateway->take_back(); };
     hooks.while_busy = [this, gateway] {
       gateway->serve_while_busy(std::bind_front(&ScriptRun::answer, server_->scripting().running));
     };
@@ -387,7 +391,7 @@ Status Node::open_gateway() {
         if (!role_->is_single()) return role_->peering().client_address(options_.cluster_node);
         return server_->addresses().empty() ? address : server_->addresses()[0].to_string();
       };
-  system_.gateway->node_stats = &server_->stats();
+  system_.gateway->own_node = server_.get();
   if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   return system_.gateway->listen(with_only_port(options_, options_.gateway_port));

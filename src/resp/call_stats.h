@@ -28,14 +28,14 @@ class CallStats {
 
   OfCommand& of(const Command& command) { return commands_[command.id]; }
   const OfCommand& of(const Command& command) const { return commands_[command.id]; }
-  // It ran for so long.
-  void ran(const Command& command, Duration took) {
+  // It ran for so long, each time.
+  void ran(const Command& command, Duration took, uint64_t times = 1) {
     const auto nanoseconds = static_cast<uint64_t>(took / 1ns);
     OfCommand& stats = of(command);
-    ++stats.calls;
-    stats.nanoseconds += nanoseconds;
+    stats.calls += times;
+    stats.nanoseconds += nanoseconds * times;
     if (stats.latency == nullptr) stats.latency = std::make_unique<Histogram>();
-    stats.latency->record(nanoseconds);
+    stats.latency->record(nanoseconds, times);
   }
 
   // An error reply whose first word that was.

@@ -259,7 +259,7 @@ void ClientConn::resume_soon() {
 
 void ClientConn::process_buffered() {
   resume_pending_ = false;
-  if (!buffer_.empty() && may_run()) {
+  if ((!buffer_.empty() || keeps_requests()) && may_run()) {
     input_bytes_ = buffer_.size();
     const size_t used = process(buffer_.view());
     drop_input(buffer_.view(), closing() ? buffer_.size() : used);
@@ -301,10 +301,16 @@ void ClientConn::join_flushes() {
   clients_.to_flush.push_back(this);
 }
 
+void ClientConn::release_replies() {
+  const uint64_t before = output.released();
+  output.release([](const CommitPoint& what) { return what.committed(); });
+  if (output.released() != before) on_released();
+}
+
 void ClientConn::flush() {
   flush_pending_ = false;
   if (closing_) return;
-  output.release([](const CommitPoint& what) { return what.committed(); });
+  release_replies();
   iovec parts[kMaxWriteParts];
   const Bytes* owners[kMaxWriteParts];
   bool full = false;

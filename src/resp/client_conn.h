@@ -128,6 +128,8 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
     if (!flush_pending_) join_flushes();
   }
   void flush();
+  // Lets the replies leave whose entries and rounds are committed.
+  void release_replies();
   // All replies are with the kernel.
   bool sent_all() const { return output.empty() && !conn_->unsent(); }
   // The same within the turn, unless the client is behind with reading.
@@ -156,6 +158,10 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
  protected:
   // Runs the complete requests of `input`, as far as they may run; gives how many bytes they took.
   virtual size_t process(std::string_view input) = 0;
+  // It has requests to run that are not in the buffer.
+  virtual bool keeps_requests() const { return false; }
+  // Replies that were held may leave now.
+  virtual void on_released() {}
   // Its next request may run.
   virtual bool may_run() const = 0;
   // The client's next request gains by waiting for those of others (Clients::gather).

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "replica/shards.h"
+#include "resp/protocol/parser.h"
 #include "store/collection.h"
 
 namespace holdfast {
@@ -115,6 +116,23 @@ void prefetch_batch(const Batch& batch, Shards& shards, int db) {
       return shard == nullptr ? nullptr : &shard->keyspace();
     });
   }
+}
+
+// Takes the second word for the key: a wrong guess costs less than looking up the command.
+void NextKey::prefetch(int pass, std::string_view input, Batch& idle, Shards& shards, int db) {
+  constexpr uint64_t kMostBytes = 4096;  // Beside a longer argument, a cache miss is nothing.
+  if (pass == 0) {
+    idle.args.clear();
+    size_t used = 0;
+    const bool whole = RequestParser::parse_whole(input, &used, &idle.args, {kMostBytes, true});
+    key_ = whole && idle.args.size() > 1 ? shards.key(idle.args[1]) : KeyRef();
+  }
+  Shard* const shard = shards.of_key(db, key_);
+  if (shard == nullptr) return;
+  const DbId physical = shards.physical(db);
+  if (pass == 0) return shard->keyspace().prefetch_slot(physical, key_.slot);
+  if (pass == 1) return shard->keyspace().prefetch_bucket(physical, key_);
+  shard->keyspace().prefetch_object(physical, key_);
 }
 
 }  // namespace holdfast

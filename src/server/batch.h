@@ -43,4 +43,14 @@ struct Batch {
 // Asks the processor for the memory that the requests will use in the client's database `db`.
 void prefetch_batch(const Batch& batch, Shards& shards, int db);
 
+// The same for a client's single request, in passes that it takes together with other clients
+// (Clients::gather).
+class NextKey {
+ public:
+  void prefetch(int pass, std::string_view input, Batch& idle, Shards& shards, int db);
+
+ private:
+  KeyRef key_;  // Its bytes may be gone.
+};
+
 }  // namespace holdfast

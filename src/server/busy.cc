@@ -44,10 +44,10 @@ void Server::serve_while_busy(Session& caller) {
   to_flush.erase(waiting, to_flush.end());
   front_.flush();
   to_flush.insert(to_flush.end(), later.begin(), later.end());
+  hooks_.while_busy();
   front_.clients().read_buffer = std::move(buffer);
   batch.run = batch_.run;
   batch_ = std::move(batch);
-  hooks_.while_busy();
 }
 
 }  // namespace holdfast

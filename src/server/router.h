@@ -55,6 +55,7 @@ class Router {
   // Finds those that are, and returns them. Until the next call, refusal_if_stranded() goes by
   // that.
   const std::vector<Shard*>& find_stranded();
+  bool has_stranded() const { return !stranded_.empty(); }
   // The error for a command that would wait for a stranded shard; empty for any other.
   std::string_view refusal_if_stranded(uint32_t flags, const Command& command,
                                        const Route& route) const;

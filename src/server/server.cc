@@ -111,6 +111,7 @@ void Server::listen_to(Shard& shard) {
   shard.events().on_commit = [this, &shard] {
     source_->committed();
     front_.committed(shard);
+    if (hooks_.gateway != nullptr) hooks_.gateway->committed(shard);
     if (shard.replica()->core().may_begin_round()) begin_round_next_turn(shard);
     if (cross_shard_ != nullptr) cross_shard_->committed(shard);
   };
@@ -167,6 +168,7 @@ void Server::turn_end() {
   confirm_reads();
   hub_.look_at_monitors();
   front_.flush();
+  if (hooks_.gateway != nullptr) hooks_.gateway->flush();
   front_.free_closed();
   indexing_.turn_end();
   admission_.turn_end();

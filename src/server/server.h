@@ -105,6 +105,7 @@ class Server {
   // In order of id.
   auto sessions() const { return front_.clients().all_as<Session>(); }
   Session* session(uint64_t id) const { return static_cast<Session*>(front_.clients().find(id)); }
+  uint64_t sessions_ended = 0;  // A pointer to a session is good while this stays the same.
 
   // --- called by sessions ---
   // Does what has to follow a whole command, transaction or script, and not the parts of one: its

@@ -68,7 +68,8 @@ struct ServerHooks {
   std::function<AllocatorUsage()> allocator_usage = kNone<AllocatorUsage>;
   std::function<slabs::Usage()> slab_usage = kNone<slabs::Usage>;
   std::function<uint64_t()> malloc_padding = kNone<uint64_t>;  // as of the last memory_used()
-  const Front* gateway = nullptr;                              // of a gateway in this process
+  Front* gateway = nullptr;                                    // of a gateway in this process
+  std::function<void()> take_back = kNone<void>;     // Its clients' held replies may never leave.
   std::function<void()> while_busy = kNone<void>;    // serves those clients from within a script
   std::function<void()> purge_memory = kNone<void>;  // MEMORY PURGE
   std::function<void(uint64_t most_resident)> trim_memory = kNone<void>;

@@ -95,13 +95,17 @@ void Server::release_gateways() {
   const BootTime earlier = clock().boot() - from_ms(options_.cluster_failure_timeout_ms);
   const bool lacks_room =
       std::ranges::any_of(stranded, [](Shard* one) { return copies_are_full(*one); });
+  const auto is_lost = [earlier](const Shard* shard) {
+    return !shard->replica()->core().accepting(earlier);
+  };
+  if (std::ranges::any_of(stranded, is_lost)) hooks_.take_back();
   for (Session& session : sessions()) {
     // Any client's write that waits for the log is refused if the replicas have no room for it.
     if (lacks_room && session.block_reason() == BlockReason::kLog) session.unblock();
     if (!session.of_gateway() || session.closing()) continue;
     const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
       const bool waits = session.output.waits_for(*shard) || session.depends_on.waits_for(*shard);
-      return waits && !shard->replica()->core().accepting(earlier);
+      return waits && is_lost(shard);
     });
     const BlockReason reason = session.block_reason();
     if (awaited != stranded.end()) {
@@ -147,6 +151,7 @@ void Server::serving_changed(Shard& shard, bool serves) {
   if (!commits) {
     front_.close_waiting_for(shard, kUnknown);
     front_.relay().drop_waiting_for(shard);
+    hooks_.take_back();
   }
   for (Session& session : sessions()) {
     if (!commits &&

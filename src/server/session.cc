@@ -13,7 +13,6 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cache miss is nothing
 // A source sends all that one command changes as one argument.
 constexpr uint64_t kMostBytesOfSource = UINT32_MAX;
 }  // namespace
@@ -22,6 +21,7 @@ Session::Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn)
     : FrontClient(server.front(), server.front().clients(), id, std::move(conn)), server_(server) {}
 
 Session::~Session() {
+  ++server_.sessions_ended;
   server_.reactor().cancel(block_timer_);
   if (has_transaction()) server_.watched_keys().unwatch_all(*transaction_);
   forget_key_wait();
@@ -166,21 +166,8 @@ bool Session::gains_by_prefetch() const {
   return server_.scripting().running == nullptr && source == nullptr && !is_stream;
 }
 
-// Takes the second word for the key: a wrong guess costs less than looking up the command.
 void Session::prefetch(int pass, std::string_view input) {
-  if (pass == 0) {
-    auto& args = server_.batch().args;
-    args.clear();
-    size_t used = 0;
-    const bool whole = RequestParser::parse_whole(input, &used, &args, {kMostGuessedBytes, true});
-    expected_key_ = whole && args.size() > 1 ? server_.shards().key(args[1]) : KeyRef();
-  }
-  Shard* const shard = server_.shards().of_key(settings.db, expected_key_);
-  if (shard == nullptr) return;
-  const DbId db = server_.shards().physical(settings.db);
-  if (pass == 0) return shard->keyspace().prefetch_slot(db, expected_key_.slot);
-  if (pass == 1) return shard->keyspace().prefetch_bucket(db, expected_key_);
-  shard->keyspace().prefetch_object(db, expected_key_);
+  next_key_.prefetch(pass, input, server_.batch(), server_.shards(), settings.db);
 }
 
 // Runs all complete requests of `input`; returns how many bytes they took.

@@ -35,6 +35,7 @@ namespace holdfast {
 
 class Follower;
 class GatewayLink;
+class Guest;
 class RequestGroup;
 class Server;
 
@@ -137,6 +138,10 @@ class Session final : public FrontClient, public CallOrigin {
            std::ranges::find(refused_slots_, slot) != refused_slots_.end();
   }
 
+  // Runs a batch of requests that this stream's client has sent to the gateway, as far as they are
+  // plain. Returns how many bytes of `input` they took.
+  size_t run_for(Guest& guest, std::string_view input);
+
   // The bytes that the client has sent so far.
   uint64_t input_end() const { return input_used_ + query_buffer_bytes(); }
   // The input up to there may read that shard, although it has no lease or is a replica.
@@ -212,9 +217,10 @@ class Session final : public FrontClient, public CallOrigin {
   bool goes_into_queue(const Command& command, const WriteTag& number) const;
   void apply(const Command& command, const ParsedRequest& parsed, const Route& route,
              int64_t now_ms, MonoTime* clock_now);
-  // Does what apply() does, for a request for which is_plain() holds.
-  void apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
-                   MonoTime* clock_now);
+  // Does what apply() does, for a request for which is_plain() holds, and returns its entry or 0.
+  // The reply goes to `to`, which is this session or its guest.
+  Seq apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
+                  MonoTime* clock_now, ClientConn& to);
   void run_here(CommandContext& context, const Route& route, bool alone, MonoTime* clock_now);
   std::optional<uint64_t> begin_nesting(const CommandContext& context, const Route& route,
                                         MonoTime now);
@@ -222,8 +228,8 @@ class Session final : public FrontClient, public CallOrigin {
   void record_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                       const ReplyWriter::Mark& start, bool traced);
   void await_confirmation(const CommandContext& context, const Route& route, size_t end,
-                          uint64_t start);
-  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
+                          uint64_t start, ClientConn& to);
+  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on, ClientConn& to);
   void settle_pushes();
   // session_blocking.cc
   void end_waiting();
@@ -247,7 +253,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
-  KeyRef expected_key_;  // of the next request, for prefetch(); its bytes may be gone
+  NextKey next_key_;
 
   BlockReason block_reason_ = BlockReason::kNone;
   TimerId block_timer_ = 0;

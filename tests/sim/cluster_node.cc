@@ -134,7 +134,10 @@ void ClusterNode::count_process() {
     marks_["checkpoints"] += shard->checkpoint().finished_count();
   }
   if (process_->own_gateway != nullptr) {
-    marks_["over shards: joint reads"] += process_->own_gateway->context().stats.joint_reads;
+    const GatewayStats& stats = process_->own_gateway->context().stats;
+    marks_["over shards: joint reads"] += stats.joint_reads;
+    marks_["direct requests"] += stats.direct;
+    marks_["direct requests taken back"] += stats.taken_back;
   }
   if (keeps_data()) {
     marks_["over shards: shared commits"] +=

@@ -52,6 +52,8 @@ const std::vector<std::string> kMarks = {
     "searches where slots move",
     "searches where slots stay",
     "searches without shards",
+    "direct requests",
+    "direct requests taken back",
     "settings shared",
     "users deleted",
     "users shared",

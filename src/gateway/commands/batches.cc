@@ -29,7 +29,7 @@ namespace {
 // One command, script or transaction.
 struct BatchedRequest {
   const Command* command = nullptr;  // EXEC for a transaction
-  size_t begin = 0, end = 0;         // in Batch::bytes, without MULTI and EXEC
+  size_t begin = 0, end = 0;         // in RequestBatch::bytes, without MULTI and EXEC
   uint32_t count = 0;                // of the commands in those
   int slot = -1;                     // of its first key
   bool spans = false, writes = false;
@@ -40,7 +40,7 @@ struct BatchedRequest {
 };
 using Portion = std::span<const BatchedRequest>;
 
-struct Batch {
+struct RequestBatch {
   std::string bytes;
   std::vector<BatchedRequest> requests;
   std::vector<std::shared_ptr<KnownScript>> scripts;
@@ -58,7 +58,7 @@ struct Batch {
 
 // Several requests give up at the first refusal, which may concern only one of them. `is_joint`:
 // they are reads of several clients, which do not even wait for a lock.
-Async<std::string> ask_home(GatewaySession& session, const Batch& batch, Portion some,
+Async<std::string> ask_home(GatewaySession& session, const RequestBatch& batch, Portion some,
                             bool is_joint = false) {
   Question how{.slot = static_cast<SlotId>(some[0].slot),
                .apart = true,
@@ -134,7 +134,7 @@ bool refuses_all(std::string_view reply) {
 }
 
 // A script that was killed, or ended for its time, is not sent again.
-Async<> send_one_by_one(GatewaySession& session, const Batch& batch, Portion some,
+Async<> send_one_by_one(GatewaySession& session, const RequestBatch& batch, Portion some,
                         std::string refusal) {
   size_t number = 0;
   for (const BatchedRequest& each : some) {
@@ -152,7 +152,7 @@ Async<> send_one_by_one(GatewaySession& session, const Batch& batch, Portion som
   }
 }
 
-Async<> send_in_portions(GatewaySession& session, const Batch& batch) {
+Async<> send_in_portions(GatewaySession& session, const RequestBatch& batch) {
   constexpr std::string_view kTooLarge = kTooLargeForShards.substr(sizeof "ERR");
   Portion rest = batch.requests;
   for (size_t most = rest.size(); !rest.empty();) {
@@ -223,7 +223,7 @@ class Lookahead {
 
   size_t taken_bytes() const { return taken_bytes_; }
 
-  bool add_next(Batch& batch) {
+  bool add_next(RequestBatch& batch) {
     if (!read()) return false;
     std::string_view bytes = request_.raw;
     BatchedRequest next;
@@ -326,14 +326,14 @@ class JointReads {
   // The gateway outlives this.
   explicit JointReads(Gateway& gateway) : gateway_(gateway) {}
 
-  static bool suits(const Batch& batch) {
+  static bool suits(const RequestBatch& batch) {
     const auto only_reads = [](const BatchedRequest& each) {
       return !each.writes && !each.is_script();
     };
     return batch.bytes.size() <= kMostBytes / 8 && std::ranges::all_of(batch.requests, only_reads);
   }
   // False: the client has to ask by itself. REQUIRES: suits(batch).
-  Async<bool> read(GatewaySession& session, const Batch& batch);
+  Async<bool> read(GatewaySession& session, const RequestBatch& batch);
 
   int64_t readers = 0;  // clients whose batches suit and have not been answered
 
@@ -343,7 +343,7 @@ class JointReads {
   struct Joint {
     const AclUser* user;
     int protocol;
-    Batch batch = {};
+    RequestBatch batch = {};
     std::vector<uint64_t> clients = {};
     std::vector<std::string> replies = {};  // to the requests; empty if the batch has failed
     TimerId patience = 0;
@@ -362,7 +362,7 @@ class JointReads {
   Lifetime lifetime_;
 };
 
-Async<bool> JointReads::read(GatewaySession& session, const Batch& batch) {
+Async<bool> JointReads::read(GatewaySession& session, const RequestBatch& batch) {
   constexpr int64_t kFewReaders = 4;
   const MonoTime came_at = gateway_.clock().mono();
   if (readers <= kFewReaders || came_at < rests_until_) co_return false;
@@ -459,7 +459,7 @@ Async<> send_batch(GatewaySession& session, ClientRequest& request) {
   // A script takes many round trips, during which all keys stay locked.
   constexpr size_t kMostWeight = 128, kWeightOfScript = 4;
   const bool is_exec = request.command->has(kRunsQueue);
-  Batch batch;
+  RequestBatch batch;
   batch.scripts = request.scripts;
   if (is_exec) {
     batch.add(describe_queue(session, request), session.transaction.queue().bytes);

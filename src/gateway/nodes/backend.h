@@ -76,6 +76,8 @@ class Backend final : public ConnHandler, private ReplySink, private NodeLink::U
   // Bytes and commands that are not answered.
   uint64_t unanswered_bytes() const { return unanswered_bytes_; }
   size_t unanswered() const { return unanswered_; }
+  // The connection is in use although nothing travels on it.
+  void keep_open(MonoTime now) { heard_at_ = now; }
   NodeCall* first_call() const { return first_; }  // The others follow by next_of_backend.
   MonoTime heard_at() const { return heard_at_; }  // when its last bytes came
   bool is_in_memory() const { return link_.is_in_memory(); }

@@ -45,10 +45,12 @@ inline std::string_view error_in(std::string_view reply) {
 }
 
 struct GatewayStats {
-  Counter forwarded = 0;  // commands sent to nodes, parts of split ones each
-  Counter splits = 0;     // commands that were split, or sent to all shards
-  Counter retries = 0;    // commands sent again
-  Counter moved = 0;      // of these: the slot was elsewhere
+  Counter forwarded = 0;   // commands sent to nodes, parts of split ones each
+  Counter direct = 0;      // of these: see direct.h
+  Counter taken_back = 0;  // direct ones whose node ceased to lead
+  Counter splits = 0;      // commands that were split, or sent to all shards
+  Counter retries = 0;     // commands sent again
+  Counter moved = 0;       // of these: the slot was elsewhere
   Counter asked = 0;
   Counter sent_to_primary = 0;  // reads that the nearest copy did not answer
   Counter joint_reads = 0;      // that went to a home together with those of other clients

@@ -35,18 +35,20 @@ double HeldNodes::processor_seconds() const {
   return usage.user_seconds + usage.system_seconds;
 }
 
-void HeldNodes::look_at_own_node(MonoTime now) {
+// Whether this process has stood still at its own work since the last look. It says so only once.
+bool HeldNodes::take_own_hold(MonoTime now) {
   // A thread that reads one page after another gets little of the processor, but some.
   constexpr double kLeastShare = 0.02;
   const Duration still = now - looked_at_;
-  if (limit() == 0s || still < limit()) return;
-  const double used_seconds = processor_seconds() - looked_seconds_;
-  if (used_seconds > kLeastShare * to_seconds(still)) {
-    blame(&Backend::is_in_memory, now - limit(), true);
-  }
+  if (limit() == 0s || still < limit()) return false;
   // Nothing could be heard of other nodes meanwhile.
   for (auto& [address, silence] : silent_) silence.since = now;
   looked_at_ = now;
+  return processor_seconds() - looked_seconds_ > kLeastShare * to_seconds(still);
+}
+
+void HeldNodes::look_at_own_node(MonoTime now) {
+  if (take_own_hold(now)) blame(&Backend::is_in_memory, now - limit(), true);
 }
 
 void HeldNodes::look(MonoTime now, bool told) {

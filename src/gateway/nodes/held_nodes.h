@@ -39,6 +39,11 @@ class HeldNodes {
   void look(MonoTime now, bool told);
   // After a long turn, the own node may close its connections before the next look().
   void look_at_own_node(MonoTime now);
+  // Whether a direct request that has just taken so long has held the own node. No call is
+  // suspected of that hold then.
+  bool is_held_by(Duration took) {
+    return took >= limit() && limit() > 0s && take_own_hold(context_.reactor.clock().mono());
+  }
 
  private:
   struct Silence {
@@ -50,6 +55,7 @@ class HeldNodes {
 
   Duration limit() const { return from_ms(context_.options.cluster_busy_timeout_ms); }
   double processor_seconds() const;
+  bool take_own_hold(MonoTime now);
   void note_silent_nodes(MonoTime now);
   void probe(const std::string& address, Silence& silence, MonoTime now);
   void blame(const std::function<bool(const Backend&)>& is_held, MonoTime began_at, bool is_sure);

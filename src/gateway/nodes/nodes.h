@@ -85,6 +85,8 @@ class Nodes {
   // The node at that address computes: it is not silent for being gone.
   void is_busy(const std::string& address);
 
+  HeldNodes& held_nodes() { return held_nodes_; }
+
   bool map_is_told() const { return map_is_told_; }
   // Seeds may be other servers. A gateway without seeds knows its nodes to be Holdfast even before
   // its first map.

@@ -483,21 +483,23 @@ bool Delivery::has_held_too_often(NodeCall& call) {
   return earlier == Suspicion::kAmongOthers && call.suspicion == earlier;
 }
 
-void Delivery::end_held(NodeCall& call) {
+std::string Delivery::blame_for_hold(const Command* command, bool may_have_run) {
   log_warning(
       "a request is not sent again: it seems to have held a primary until that was replaced",
       {{"client", client_.id()},
        {"address", client_.conn().peer().to_string()},
-       {"command", call.command == nullptr ? "" : call.command->full_name}});
+       {"command", command == nullptr ? "" : command->full_name}});
+  ++(may_have_run ? nodes_.context.stats.unknown : nodes_.context.stats.given_up);
+  return (may_have_run ? "UNKNOWN" : "ERR") + std::string(kHeld) + ": it is not sent again, and " +
+         (may_have_run ? "may have been carried out or not" : "has changed nothing");
+}
+
+void Delivery::end_held(NodeCall& call) {
   if (call.watched()) links_.unwatch_later();
   const bool may_have_run = call.lost();
-  ++(may_have_run ? nodes_.context.stats.unknown : nodes_.context.stats.given_up);
   if (may_have_run) call.access = CallAccess::kWrite;  // on_reply() would close its client.
   call.suspicion = Suspicion::kAlone;
-  answer_instead(
-      call,
-      (may_have_run ? "-UNKNOWN" : "-ERR") + std::string(kHeld) + ": it is not sent again, and " +
-          (may_have_run ? "may have been carried out or not\r\n" : "has changed nothing\r\n"));
+  answer_instead(call, "-" + blame_for_hold(call.command, may_have_run) + "\r\n");
 }
 
 void Delivery::close_unknown(std::string_view reason) {

@@ -107,6 +107,11 @@ class Delivery final : public ReplySink {
   bool may_retry_at_once() const;
   void retry(MonoTime now);
 
+  // Logs and counts a request that has held a node, and returns its error.
+  std::string blame_for_hold(const Command* command, bool may_have_run);
+  // Nobody knows whether a write has run (G3).
+  void close_unknown(std::string_view reason);
+
   // Counts a call that has its whole answer.
   void record(const NodeCall& call);
 
@@ -147,7 +152,6 @@ class Delivery final : public ReplySink {
   bool has_held_too_often(NodeCall& call);
   void end_held(NodeCall& call);
   bool begin_trial();
-  void close_unknown(std::string_view reason);
   bool read_too_early(NodeCall& done);
   void note_overtaking(const NodeCall& done);
 

@@ -13,6 +13,7 @@
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
 #include "resp/redact.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {
@@ -36,9 +37,9 @@ void GatewaySession::refuse(const Command* command, std::string_view reason) {
   const std::string error = front.note_refusal(*this, command, reason);
   replies.error(error);
   // No node sees this request, so the one in this process counts it.
-  if (ServerStats* stats = gateway.node_stats) {
-    if (command != nullptr) ++stats->calls.of(*command).rejected;
-    stats->calls.count_error(error_code(error));
+  if (Server* node = gateway.own_node) {
+    if (command != nullptr) ++node->stats().calls.of(*command).rejected;
+    node->stats().calls.count_error(error_code(error));
   }
 }
 
@@ -289,9 +290,9 @@ void GatewaySession::note_done(const ClientRequest& request) {
   if (is_here && is_gateway()) return;
   ++front.stats().commands_processed;
   if (!is_here || request.queued || !is_of_front(command)) return;
-  if (ServerStats* stats = gateway.node_stats) {
-    ++stats->commands_processed;
-    stats->calls.ran(command, 0s);
+  if (Server* node = gateway.own_node) {
+    ++node->stats().commands_processed;
+    node->stats().calls.ran(command, 0s);
   }
   const bool is_shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
   const bool is_monitored = front.monitored() || gateway.others().hub_is_monitored();
@@ -361,9 +362,9 @@ void GatewaySession::run_here(const ClientRequest& request) {
     if (to.error_count() == errors_before) return;
     ++calls.of(command).failed;
     calls.count_error(to.last_error_code());
-    if (ServerStats* stats = gateway.node_stats) {
-      ++stats->calls.of(command).failed;
-      stats->calls.count_error(to.last_error_code());
+    if (Server* node = gateway.own_node) {
+      ++node->stats().calls.of(command).failed;
+      node->stats().calls.count_error(to.last_error_code());
     }
   };
   const std::string name = settings.name;

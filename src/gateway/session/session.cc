@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/recycle.h"
 #include "gateway/gateway.h"
 #include "resp/call.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {
@@ -26,7 +28,8 @@ GatewaySession::GatewaySession(Gateway& its_gateway, uint64_t id, std::unique_pt
       gateway(its_gateway),
       nodes(its_gateway.nodes()),
       port(port_of(this->conn(), nodes.options())),
-      fanouts(nodes, replies, delivery, its_gateway.random(), reply) {}
+      fanouts(nodes, replies, delivery, its_gateway.random(), reply),
+      direct(*this, nodes, its_gateway.plans(), links, delivery, forwarder) {}
 
 GatewaySession::~GatewaySession() { steps.abandon(); }
 
@@ -46,8 +49,8 @@ FrontClient::Greeting GatewaySession::greeting() const {
 }
 
 size_t GatewaySession::state_memory() const {
-  return replies.memory() + transaction.queue().bytes.capacity() + transaction.queue().own_bytes +
-         (subscriber != nullptr ? subscriber->memory() : 0);
+  return replies.memory() + direct.memory() + transaction.queue().bytes.capacity() +
+         transaction.queue().own_bytes + (subscriber != nullptr ? subscriber->memory() : 0);
 }
 
 // --- input ---
@@ -62,7 +65,7 @@ bool GatewaySession::has_room() const {
 }
 
 bool GatewaySession::is_idle() const {
-  return delivery.idle() && !subscribed() && !monitor && !steps.is_waiting();
+  return is_answered() && !subscribed() && !monitor && !steps.is_waiting();
 }
 
 size_t GatewaySession::process(std::string_view input) {
@@ -77,9 +80,10 @@ size_t GatewaySession::run_requests(std::string_view input) {
   last_active_ms_ = nodes.clock().wall_ms();
   parser_.forget_inline();
   size_t used = 0;
-  if (steps.is_waiting()) {
+  if (steps.is_waiting() || is_recovering_) {
     input_behind_ = {};
-    if (!steps.go_on()) return 0;
+    if (is_recovering_) steps_bytes_ = 0;
+    if (!(steps.is_waiting() ? steps.go_on() : steps.begin(recover()))) return 0;
     used = steps_bytes_;
     end_request(used);
   }
@@ -90,7 +94,21 @@ size_t GatewaySession::run_requests(std::string_view input) {
                               !front.access().needs_auth(*this)};
     const RequestParser::Outcome outcome = parser_.parse(input, &at, &args, limits);
     if (outcome == RequestParser::Outcome::kIncomplete) return at;
-    if (outcome == RequestParser::Outcome::kError) {
+    const bool is_error = outcome == RequestParser::Outcome::kError;
+    const bool may_be_direct = !is_error && port == GatewayPort::kData && gateway.is_ready();
+    Server* node = may_be_direct ? gateway.own_node : nullptr;
+    if (const size_t bytes = direct.run(node, input.substr(used), args); bytes > 0) {
+      parser_.forget_inline();
+      blocks_ = false;
+      used += bytes;
+      end_request(0);
+      continue;
+    }
+    if (!direct.idle()) {  // G10
+      held_ = true;
+      break;
+    }
+    if (is_error) {
       if (!delivery.is_alone()) break;  // What stands before it is answered first.
       log_debug("protocol error", {{"client", id()}, {"error", parser_.error()}});
       replies.error("ERR " + parser_.error());
@@ -138,6 +156,50 @@ void GatewaySession::end_wait() {
 
 void GatewaySession::release() {
   if (std::exchange(held_, false) && !closing()) resume_soon();
+}
+
+// --- direct requests ---
+
+bool GatewaySession::gains_by_prefetch() const { return direct.is_usual() && gateway.is_ready(); }
+
+void GatewaySession::prefetch(int pass, std::string_view input) {
+  if (gateway.own_node != nullptr) direct.prefetch(*gateway.own_node, pass, input);
+}
+
+void GatewaySession::on_released() {
+  direct.release();
+  if (!direct.idle()) return;
+  release();
+  if (ends_) close_if_due();
+}
+
+void GatewaySession::take_back() {
+  if (!direct.take_back()) return;
+  if (is_told_invalid_) tell_invalid(OwnLinks::kForgetAll);  // Some may stand among the replies.
+  is_recovering_ = true;
+  held_ = false;
+  flush_soon();
+  resume_soon();
+}
+
+Async<> GatewaySession::recover() {
+  Seq lasted = direct.last_write();
+  if (lasted != 0 && !mutant(Mutant::kTrustDeposedLog)) {
+    const std::string epoch = std::to_string(direct.epoch()), seq = std::to_string(lasted);
+    const std::string answer = co_await ask(encode_command({"GATEWAY", "LASTED", epoch, seq}), {});
+    if (!answer.starts_with(':')) co_return delivery.close_unknown(error_in(answer));
+    lasted = mutant(Mutant::kRepeatDirect) ? 0 : leading_number(answer.substr(1));
+  }
+  const std::vector<Direct::Lost> lost = direct.settle(lasted);
+  for (const Direct::Lost& each : lost) {
+    if (each.held_node) {
+      replies.error(delivery.blame_for_hold(each.command, false));
+    } else {
+      ++nodes.context.stats.retries;
+      co_await run(each.words);
+    }
+  }
+  is_recovering_ = false;
 }
 
 // --- commands that wait for others ---
@@ -268,6 +330,7 @@ void GatewaySession::on_push(std::string_view frame, uint64_t behind) {
 void GatewaySession::tell_invalid(std::string_view frame) {
   constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
   if (!frame.starts_with(kInvalidate)) return;
+  is_told_invalid_ = true;
   if (protocol() == 3) return replies.push_behind_replies(frame);
   if (!subscribed()) return;
   const std::string_view keys =
@@ -309,11 +372,12 @@ void GatewaySession::close_when_answered() {
   ends_ = true;
   if (steps.is_waiting()) return;
   delivery.run_alone();
+  if (!direct.idle() && !is_recovering_) held_ = true;
   close_if_due();
 }
 
 void GatewaySession::close_if_due() {
-  if (ends_ && !steps.is_waiting() && delivery.idle()) close_after_reply();
+  if (ends_ && !steps.is_waiting() && is_answered()) close_after_reply();
   if (input_ended() && waits_for_others()) close_now("the client closed the connection");
 }
 

@@ -8,6 +8,7 @@
 //   Forwarder          which node gets a request
 //   QueuedTransaction  MULTI and EXEC (G8)
 //   Subscriber         subscriptions (G9)
+//   Direct             requests that the node of this process runs at once (G10)
 //
 // A request that cannot go yet stays in the client's buffer, and is read again later. One that
 // takes several steps runs as a coroutine (steps.h), and no other runs until it has ended.
@@ -27,6 +28,7 @@
 #include "base/budget.h"
 #include "base/clock.h"
 #include "gateway/other_gateways.h"
+#include "gateway/session/direct.h"
 #include "gateway/session/queued_transaction.h"
 #include "gateway/session/subscriber.h"
 #include "gateway/steps.h"
@@ -73,6 +75,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   Forwarder forwarder{*this, nodes, replies, links, delivery, fanouts};
   QueuedTransaction transaction{*this, nodes, replies, links, delivery, fanouts, forwarder};
   std::unique_ptr<Subscriber> subscriber;  // null while it has no subscription at the nodes
+  Direct direct;
   Steps steps;
   Budget budget;
 
@@ -127,6 +130,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
 
   // --- for the gateway ---
   ClientFacts facts() const override;
+  bool is_answered() const { return delivery.idle() && direct.idle() && !is_recovering_; }
   bool is_blocked() const { return blocks_ && (steps.is_waiting() || !delivery.idle()); }
   bool waits_for_others() const override;
   // CLIENT UNBLOCK. `done` is told in a later turn whether the client was waiting.
@@ -135,6 +139,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void tell_invalid(std::string_view frame);
   // What its next request has waited for may have come.
   void release();
+  void take_back();  // see Gateway
   void every_100ms();
   void topology_changed();
   void hub_changed();
@@ -162,7 +167,13 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   bool may_run() const override { return is_free() && !resume_pending() && steps.may_go_on(); }
   bool is_free() const { return !closing() && !held_ && !delivery.holds() && !waits_for_readers(); }
   bool has_room() const override;
-  bool answered() const override { return replies.first() == nullptr && may_run(); }
+  bool answered() const override {
+    return replies.first() == nullptr && is_answered() && may_run();
+  }
+  bool keeps_requests() const override { return is_recovering_; }
+  void on_released() override;
+  bool gains_by_prefetch() const override;
+  void prefetch(int pass, std::string_view input) override;
   bool is_idle() const override;
   void input_ends() override;
   void on_all_parts(Fanout& fanout) override { fanouts.on_all_parts(fanout); }
@@ -174,6 +185,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void on_link_settled() override;
   size_t run_requests(std::string_view input);
   void end_request(size_t bytes);
+  Async<> recover();
   void close_if_due();
   // requests.cc
   bool execute(CommandArgs words, std::string_view raw);
@@ -194,13 +206,15 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   std::string encoded_;                  // a request that cannot go on as it came
   std::vector<std::string_view> words_;  // of such a request, if they have changed
   std::string_view input_behind_;
-  size_t steps_bytes_ = 0;      // of the request in the buffer that runs in steps
-  uint64_t generation_ = 0;     // of the topology, when something was sent last
-  MonoTime mapless_since_;      // The next request has waited for a map; 0: it has not.
-  MonoTime unheard_since_;      // The next request has waited for subscribers; 0: it has not.
-  bool held_ = false;           // It waits for release().
-  bool blocks_ = false;         // The last request may wait for others.
-  bool adds_to_flood_ = false;  // The request at hand publishes to a flooded subscriber.
+  size_t steps_bytes_ = 0;        // of the request in the buffer that runs in steps
+  uint64_t generation_ = 0;       // of the topology, when something was sent last
+  MonoTime mapless_since_;        // The next request has waited for a map; 0: it has not.
+  MonoTime unheard_since_;        // The next request has waited for subscribers; 0: it has not.
+  bool held_ = false;             // It waits for release().
+  bool blocks_ = false;           // The last request may wait for others.
+  bool adds_to_flood_ = false;    // The request at hand publishes to a flooded subscriber.
+  bool is_told_invalid_ = false;  // It has been sent an invalidation for another client.
+  bool is_recovering_ = false;  // Direct requests were taken back, and not all are sent again yet.
   bool ends_ = false;           // see close_when_answered()
 };
 

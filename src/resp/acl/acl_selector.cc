@@ -37,7 +37,8 @@ constexpr std::string_view kAbsent =
 constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.",  "search.",
                                                 "tdigest.", "timeseries.", "topk.", "ts."};
 
-constexpr std::string_view kCommandsOf04 = " gateway|health gateway|link gateway|show ";
+constexpr std::string_view kCommandsOf04 =
+    " gateway|health gateway|lasted gateway|link gateway|show ";
 
 bool is_listed(std::string_view list, const std::string& name) {
   return list.find(" " + name + " ") != std::string_view::npos;

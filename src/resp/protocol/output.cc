@@ -89,6 +89,19 @@ void Output::append_shared(const Bytes& bytes) {
   appended_ += bytes->size();
 }
 
+void Output::append_part(const Output& other, uint64_t from, uint64_t to) {
+  HF_ASSERT(other.sent_ <= from && from <= to && to <= other.appended_);
+  uint64_t start = other.sent_ - other.first_offset_;
+  for (size_t i = 0; i < other.chunks_.size() && start < to; start += other.used(i++)) {
+    const Chunk& chunk = other.chunks_[i];
+    const std::string_view all(chunk.data, other.used(i));
+    if (start + all.size() <= from) continue;
+    const std::string_view part = all.substr(0, to - start).substr(std::max(from, start) - start);
+    const bool is_whole = chunk.shared != nullptr && part.size() == chunk.shared->size();
+    is_whole ? append_shared(chunk.shared) : append(part);
+  }
+}
+
 void Output::rewind(uint64_t position) {
   HF_ASSERT(position >= sent_);
   while (appended_ > position) {
@@ -152,7 +165,7 @@ bool Output::waits_for(const Shard& shard) const {
 }
 
 size_t Output::gather(std::span<iovec> parts, uint64_t most, const Bytes** owners) const {
-  uint64_t left = std::min(most, (holds_.empty() ? appended_ : holds_.front().from) - sent_);
+  uint64_t left = std::min(most, released() - sent_);
   size_t count = 0;
   size_t offset = first_offset_;
   for (const Chunk& chunk : chunks_) {

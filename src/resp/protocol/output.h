@@ -77,6 +77,9 @@ class Output {
   void fill(const Late& late, std::string_view bytes);
   // The same without a copy, where that pays.
   void append_shared(const Bytes& bytes);
+  // What `other` has between these positions; what is shared there stays so. REQUIRES: none of it
+  // was sent.
+  void append_part(const Output& other, uint64_t from, uint64_t to);
 
   // Until unbound(), throws ReplyTooLong instead of growing by more than about `length`, or taking
   // more memory than `spare` allows. Shared bytes count towards the length, but take no memory.
@@ -105,6 +108,8 @@ class Output {
   uint64_t unsent_bytes() const { return appended_ - sent_; }
   bool empty() const { return appended_ == sent_; }
   bool held() const { return !holds_.empty(); }
+  // The position up to which nothing is held.
+  uint64_t released() const { return holds_.empty() ? appended_ : holds_.front().from; }
   // What the first held reply waits for; null when none is held.
   const CommitPoint* waits_for() const { return holds_.empty() ? nullptr : &holds_.front().what; }
   // Any of them waits for an entry or a round of this shard.

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/replica.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
 #include "server/gateways/gateway_link.h"
@@ -135,6 +136,30 @@ void gateway_ready(CommandContext& c) {
   c.reply.ok();
 }
 
+// GATEWAY LASTED epoch seq. A primary serves only when its own first entry is committed, and that
+// settles which entries of earlier epochs last.
+void gateway_lasted(CommandContext& c) {
+  int64_t epoch = 0, seq = 0;
+  if (lacks_login(c) || !c.integer_between(2, 1, INT64_MAX, &epoch) ||
+      !c.integer_between(3, 1, INT64_MAX, &seq)) {
+    return;
+  }
+  Shard* shard = c.server.shards().only();
+  if (shard == nullptr || shard->replica()->core().alone()) {
+    return c.fail("ERR GATEWAY LASTED is for groups");
+  }
+  if (!shard->serves()) return c.fail(c.server.router().moved({.shard = shard}, c.command, c.args));
+  if (std::cmp_greater_equal(epoch, shard->epoch())) {
+    const bool is_settled =
+        std::cmp_equal(epoch, shard->epoch()) && std::cmp_less_equal(seq, shard->commit_seq());
+    return is_settled ? c.reply.integer(seq) : c.fail(errors::kNotServed);
+  }
+  const std::vector<EpochEnd>& ended = shard->replica()->core().tail().summary().ended;
+  const auto end = std::ranges::find(ended, static_cast<Epoch>(epoch), &EpochEnd::epoch);
+  if (end == ended.end()) return c.fail("ERR the log does not remember that epoch");
+  c.reply.integer(std::min(seq, static_cast<int64_t>(end->last)));
+}
+
 void gateway_health(CommandContext& c) { c.reply.simple(readiness(why_not_ready(c.server))); }
 
 void gateway_gathered(CommandContext& c) {
@@ -206,6 +231,9 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      "microseconds"),
     kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
                      "Says whether the node leads a shard that can commit."),
+    kClusterRows.row("lasted", 4, kOfLink & ~uint32_t{kLoading}, {}, gateway_lasted, "0.4.0",
+                     "O(1)", "Says how many of a former primary's entries have been committed.",
+                     "epoch seq"),
     kClusterRows.row("health", 2, kOfLink, {}, gateway_health, "0.4.0", "O(1)",
                      "Says whether this node or gateway is ready, as /ready does."),
     kClusterRows.row("gathered", -2, kOfLink & ~uint32_t{kNoMulti}, {}, gateway_gathered, "0.2.0",

@@ -67,11 +67,12 @@ FrontClient::Greeting Session::greeting() const {
 }
 
 [[gnu::always_inline]] inline void Session::finish_reply(const Command* ran, uint64_t start,
-                                                         const Dependency& rests_on) {
+                                                         const Dependency& rests_on,
+                                                         ClientConn& to) {
   if (wants_reply(ran)) {
-    front.send_reply(*this, start, rests_on);
+    front.send_reply(to, start, rests_on);
   } else {
-    output.rewind(start);
+    to.output.rewind(start);
   }
   end_command(ran);
 }
@@ -87,7 +88,7 @@ void Session::refuse(const Command* command, std::string_view reason) {
   front.stats().calls.count_error(reply.last_error_code());
   followed.failed(source.get(), command, reason, {});
   if (!wants_reply()) output.rewind(start);
-  finish_reply(command, start, {});
+  finish_reply(command, start, {}, *this);
 }
 
 // A gateway's WATCH behind MULTI is queued too, as the check of the keys that its client watches.
@@ -181,7 +182,7 @@ void Session::start_over(const CommandContext& context) {
 // no other primary. An entry that has not left yet proves that by its commit, so a write needs no
 // round. `end`: of the request, in the buffer.
 void Session::await_confirmation(const CommandContext& context, const Route& route, size_t end,
-                                 uint64_t start) {
+                                 uint64_t start, ClientConn& to) {
   const auto confirm = [&](Shard* shard) {
     if (!shard->serves() || shard->gathers(context.observed().of(shard)) ||
         is_confirmed(*shard, end)) {
@@ -189,8 +190,8 @@ void Session::await_confirmation(const CommandContext& context, const Route& rou
     }
     const CommitPoint round = server_.confirmation(*shard);
     if (round.round == 0) return;
-    output.hold_from(start, round);
-    flush_soon();
+    to.output.hold_from(start, round);
+    to.flush_soon();
     if (front.deliveries().pending() || front.relay().pending()) depends_on.add(round);
   };
   const bool nests = context.command.has(kNoMandatoryKeys) || context.command.has(kRunsQueue);
@@ -224,7 +225,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
       reply.error(front.note_refusal(*this, &command, no_room));
       front.stats().calls.count_error(reply.last_error_code());
     }
-    return finish_reply(nullptr, start, {});
+    return finish_reply(nullptr, start, {}, *this);
   }
   if (watches) number = {};
   Executor& executor = server_.executor();
@@ -234,7 +235,7 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
   last_command = &command;
   if (server_.scripting().running != nullptr) {  // Its entry is open, and this command only reads.
     executor.run(context, clock_now);
-    return finish_reply(&command, start, context.observed());
+    return finish_reply(&command, start, context.observed(), *this);
   }
   request.rereads = false;
   if (number.given() && !gateway->is_first_run(context, route, number)) return;
@@ -264,39 +265,45 @@ void Session::apply(const Command& command, const ParsedRequest& parsed, const R
     if (request.stands_in && reply.error_count() == mark.errors) ++front.stats().replica_reads;
     const CommitPoint wrote = executor.end(context, route, times);
     parsed.traced ? trace_reply(context, wrote, times, start) : finish_reply(context, start);
-    if (is_confirmable && !closing()) await_confirmation(context, route, parsed.end, start);
+    if (is_confirmable && !closing()) await_confirmation(context, route, parsed.end, start, *this);
   }
   settle_pushes();
   if (server_.after_command()) *clock_now = server_.clock().mono();
 }
 
-void Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
-                          MonoTime* clock_now) {
-  const auto args = args_of(parsed);
-  const uint64_t start = output.position();
-  last_command = parsed.command;
+Seq Session::apply_plain(const ParsedRequest& parsed, const Route& route, int64_t now_ms,
+                         MonoTime* clock_now, ClientConn& to) {
+  const Command& command = *parsed.command;
+  const uint64_t start = to.output.position();
+  last_command = &command;
+  request.stands_in = false;
   Executor& executor = server_.executor();
-  CommandContext context({*this, *parsed.command, args, reply, now_ms}, *this, server_, executor,
-                         route);
+  CommandContext context({*this, command, args_of(parsed), to.reply, now_ms}, *this, server_,
+                         executor, route);
   context.set_first_key(parsed.key, parsed.key_index);
   executor.begin(context, route, server_.batch().run);
   CallTimes times{request.came_at, *clock_now};
   executor.run(context, clock_now);
   times.applied_at = *clock_now;
-  executor.end(context, route, times);
+  const Seq wrote = executor.end(context, route, times).seq;
   depends_on.add(context.observed());
   if (block_reason_ == BlockReason::kRepeat) {
-    output.rewind(start);
+    to.output.rewind(start);
   } else {
-    finish_reply(parsed.command, start, context.observed());
+    finish_reply(&command, start, context.observed(), to);
+    if (!route.shard->replica()->core().alone() && needs_data(command.flags, command) &&
+        !to.closing()) {
+      await_confirmation(context, route, parsed.end, start, to);
+    }
   }
   settle_pushes();
   if (server_.after_command()) *clock_now = server_.clock().mono();
+  return wrote;
 }
 
 void Session::finish_reply(const CommandContext& context, uint64_t start) {
   depends_on.add(context.observed());
-  finish_reply(&context.command, start, context.observed());
+  finish_reply(&context.command, start, context.observed(), *this);
 }
 
 // Sends what the command had to tell to others, and to its own client behind the reply.

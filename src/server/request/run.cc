@@ -8,6 +8,7 @@
 #include "replica/replica.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/gateways/gateway_link.h"
+#include "server/request/guest.h"
 #include "server/request/preparation.h"
 #include "server/server.h"
 #include "server/sync/source_conn.h"
@@ -161,21 +162,26 @@ Preparation& Session::preparation() {
 }
 
 // Whether none of the features is in use that could make the request wait, refuse it, or change how
-// it runs. Nearly all requests at a single server are such, and skip admit() and prepare().
+// it runs. Nearly all requests outside of a cluster are such, and skip admit() and prepare().
 [[gnu::always_inline]] inline bool Session::is_plain(const ParsedRequest& parsed,
                                                      const Route& route, int64_t now_ms) {
   constexpr uint32_t kSpecial = kRunsQueue | kNoMandatoryKeys | kOnWal | kOnVolume;
   constexpr uint32_t kMayGrow = kWrite | kDenyOom | kMayReplicate;
   const Command* command = parsed.command;
   Shard* shard = server_.shards().only();
-  if (shard == nullptr || !shard->replica()->core().alone() || of_gateway() || in_multi ||
-      command == nullptr || (command->flags & kSpecial) != 0 || parsed.traced ||
-      !command->subcommands.empty() || !command->spec.handler || !command->arity_ok(parsed.argc)) {
+  if (shard == nullptr || request.number.given() || in_multi || command == nullptr ||
+      (command->flags & kSpecial) != 0 || parsed.traced || !command->subcommands.empty() ||
+      !command->spec.handler || !command->arity_ok(parsed.argc)) {
     return false;
   }
   if (source != nullptr || subscribed() || request.slots != nullptr || !refused_slots_.empty() ||
-      moves_awaited_ != 0 || !user->unrestricted() || front.access().needs_auth(*this) ||
-      front.paused(now_ms)) {
+      moves_awaited_ != 0 || front.access().needs_auth(*this) || front.paused(now_ms) ||
+      !front.access().check(*this, *command, args_of(parsed), true).allowed()) {
+    return false;
+  }
+  if (!shard->replica()->core().alone() &&
+      (!shard->accepts_writes() || !shard->holds_lease() || server_.router().has_stranded() ||
+       server_.options().mode == Mode::kCoordinator)) {
     return false;
   }
   if (!shard->serves() || has_cold_data(*shard) || server_.loading() != nullptr ||
@@ -224,8 +230,9 @@ Preparation& Session::preparation() {
       server_.scripting().running == nullptr && source == nullptr) {
     wait = BlockReason::kTurn;
   } else if (is_plain(parsed, route, arrival.wall_ms)) {
-    HF_ASSERT(!kChecksPlain || admit(*parsed.command, parsed, route, arrival.wall_ms).goes());
-    apply_plain(parsed, route, arrival.wall_ms, clock_now);
+    HF_ASSERT(!kChecksPlain || admit(*parsed.command, parsed, route, arrival.wall_ms).goes() ||
+              !is_plain(parsed, route, arrival.wall_ms));  // The lease may have ended just now.
+    apply_plain(parsed, route, arrival.wall_ms, clock_now, *this);
     if (block_reason_ == BlockReason::kRepeat) wait = block_reason_;
   } else {
     wait = take_steps(parsed, place, parsed.end - *used, route, arrival.wall_ms, clock_now);
@@ -282,6 +289,51 @@ size_t Session::run_requests(std::string_view input, MonoTime* clock_now) {
     moves_awaited_ = 0;
   }
   if (!all_ran) parser_.reset();  // Requests behind the one that waits are parsed again later.
+  return used;
+}
+
+// Whatever else the guest sends has to wait for the commit of these requests. So a batch with any
+// other request is left to the gateway as a whole.
+size_t Session::run_for(Guest& guest, std::string_view input) {
+  HF_ASSERT(is_stream && has_secret);
+  if (!may_run() || query_buffer_bytes() > 0) return 0;
+  ClientConn& client = guest.client();
+  const MonoTime came_at = request.came_at = server_.clock().mono();
+  const int64_t now_ms = last_active_ms_ = client.last_active_ms();
+  server_.shards().set_access_clock(static_cast<uint32_t>(now_ms / 1000));
+  size_t parsed_to = 0, used = 0;
+  parse_batch(input, &parsed_to);
+  resolve_batch();
+  Batch& batch = server_.batch();
+  const bool all_pass = std::ranges::all_of(batch.requests, [&](const ParsedRequest& each) {
+    return each.command != nullptr && !each.traced && guest.passes(*each.command, args_of(each));
+  });
+  if (!all_pass) batch.requests.clear();
+  if (batch.requests.size() > 1) prefetch_batch(batch, server_.shards(), settings.db);
+  const Route route{.shard = server_.shards().only()};
+  const uint64_t output_start = client.output.position();
+  MonoTime now = came_at;
+  for (const ParsedRequest& parsed : batch.requests) {
+    if (server_.admission().turn_is_over(id(), now - came_at) || !is_plain(parsed, route, now_ms)) {
+      break;
+    }
+    if (!parsed.same_command) ++batch.run;
+    const MonoTime began_at = now;
+    const uint64_t errors = client.reply.error_count();
+    const Seq wrote = apply_plain(parsed, route, now_ms, &now, client);
+    HF_ASSERT(!blocked());
+    used = parsed.end;
+    const bool failed = client.reply.error_count() != errors;
+    guest.has_run({*parsed.command, used, wrote, now - began_at, failed});
+    // The gateway has to see whether its client keeps up with the replies.
+    const bool has_much = client.output.position() - output_start >= ClientMemory::kBehindBytes;
+    if (has_much || client.closing() || !may_run()) break;
+  }
+  parser_.forget_inline();
+  parser_.reset();
+  server_.admission().spent(now - came_at);
+  clients().stats.input_bytes += used;
+  clients().stats.output_bytes += client.output.position() - output_start;
   return used;
 }
 

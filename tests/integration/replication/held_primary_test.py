@@ -82,6 +82,27 @@ def test_in_a_group(inside):
         group.kill(first)
 
 
+@pytest.mark.alone
+def test_a_direct_request():
+    with Group(*SETTINGS, "cluster.busy_timeout_ms=2000", gateway_ports=True) as group:
+        first = group.primary()
+        with Client(group.gateways[first], timeout=120) as c:
+            c("SETRANGE", "bits", 4 << 20, "x")
+
+            def took():
+                began = time.monotonic()
+                c("BITOP", "XOR", "result", *["bits"] * 1000)
+                return time.monotonic() - began
+            keys = ["bits"] * int(1000 * 12 / min(took() for _ in range(3)))
+            c("DEL", "result")
+            c.send("BITOP", "XOR", "result", *keys)
+            check_blamed(c)
+            check_equal(c("EXISTS", "result"), 0)
+            c.send("INFO", "gateway")
+            check(b"gateway_taken_back:1\r" in c.read(), "the request was not direct")
+        group.kill(first)
+
+
 def test_a_gateway_that_was_frozen_with_its_primary_blames_nobody():
     with Group(*SETTINGS, "cluster.busy_timeout_ms=2000", gateway_ports=True) as group:
         first = group.primary()

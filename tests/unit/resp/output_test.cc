@@ -145,6 +145,11 @@ TEST_CASE("output: random appends, shared and not, rewinds and partial sends") {
       out.rewind(out.position() - back);
       wanted.resize(wanted.size() - back);
     }
+    const uint64_t from = sent.size() + random.below(out.unsent_bytes() + 1);
+    const uint64_t size = random.below(out.position() - from + 1);
+    Output part;
+    part.append_part(out, from, from + size);
+    CHECK((released(part) == wanted.substr(from, size)));
     const std::string ready = released(out);
     const size_t taken = random.below(ready.size() + 1);
     sent += ready.substr(0, taken);
