@@ -42,6 +42,12 @@ Obstacle obstacle_to_script(const Session& session, Server& server, const Route&
   return unless_stalled(found);
 }
 
+// The requests of a batch would each have been answered by their own shards. So their replies must
+// not rest on the home alone, which may be lost for good (T16).
+bool is_batch_of_writes(const Transaction* queue, const WriteTag& number) {
+  return queue != nullptr && queue->is_gathered() && number.given();
+}
+
 }  // namespace
 
 bool Session::may_span_shards() const { return of_gateway() && server_.hooks().cluster_map; }
@@ -170,13 +176,13 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
   const uint64_t start = output.position();
   Executor& executor = server_.executor();
   executor.begin(context, route, 0);
+  const bool is_batch = is_batch_of_writes(queue_of(command), number);
   const bool decided = decide_group(spanning->group(), number);
   if (decided) take_decision(*spanning, number, traced);
   // A refusal says nothing about an earlier copy, unless it is stored under their number. Only then
   // can the gateway send the requests of a lost batch one by one.
-  const Transaction* const queue = queue_of(command);
-  const bool stores_refusal = !decided && queue != nullptr && queue->is_gathered() &&
-                              number.given() && !number.is_lone && route.shard->accepts_writes();
+  const bool stores_refusal =
+      !decided && is_batch && !number.is_lone && route.shard->accepts_writes();
   if (stores_refusal) {
     std::string_view reason = spanning->error();
     if (reason.starts_with("ERR ")) reason.remove_prefix(sizeof "ERR");
@@ -197,6 +203,7 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     context.observe(spanning->context().observed());
     traced ? trace_reply(context, wrote, times, start, spanning->id())
            : finish_reply(context, start);
+    if (is_batch && !traced) gateway->await_settlement(context, spanning->id(), start);
   } else if (stores_refusal) {
     finish_reply(context, start);
   } else {
@@ -251,12 +258,14 @@ void Session::end_shared_request() {
   const std::unique_ptr<CrossShardRequest> spanning = std::move(request.over_shards);
   CommandContext& context = spanning->context();
   const uint64_t start = output.position();
+  const bool is_batch = is_batch_of_writes(queue_of(context.command), request.number);
   take_decision(*spanning, std::exchange(request.number, {}), false);
   context.observe(context.shard().last_seq());
   finish_reply(context, start);
   ++front.stats().cross_shard_shared_requests;
   request.stage = NodeRequest::Stage::kAnswered;
   if (blocked()) unblock();
+  if (is_batch) gateway->await_settlement(context, spanning->id(), start);
 }
 
 }  // namespace holdfast

@@ -1,8 +1,8 @@
 // Batches: requests that would each wait for the one before go to a home as one transaction.
 //
 // A pipeline keeps its order over all keys (G2), so alone each change of slot takes a round trip,
-// and for a write a commit. A batch takes two of each, whatever its length. Small batches of reads
-// cost mostly messages and wake-ups, so those of different clients are joined further.
+// and for a write a commit. A batch takes three at most, whatever its length. Small batches of
+// reads cost mostly messages and wake-ups, so those of different clients are joined further.
 //
 // A batch that is refused has had no effect. Its requests then go in smaller portions or one by
 // one, so that each gets the reply that it would have had alone.

@@ -184,10 +184,10 @@ void Moves::lead_source() {
 bool Moves::transactions_need(const SlotRange& slots) {
   if (mutant(Mutant::kGiveLockedSlot)) return false;
   const Catalog& catalog = shard_.keyspace().catalog();
-  const KeyLocks::Owner* holder = shard_.locks().holder(slots);
+  const bool is_free = shard_.locks().holder(slots) == nullptr && !shard_.locks().pins_any(slots);
   Holdings left = catalog.holdings();
   left.remove(slots);
-  if (holder == nullptr && (!left.slots.empty() || catalog.transactions().empty())) {
+  if (is_free && (!left.slots.empty() || catalog.transactions().empty())) {
     needed_since_.reset();
     return false;
   }

@@ -30,12 +30,14 @@ size_t bytes_of_words(const Try& step) {
 // --- Home ---
 
 void Home::start() {
+  started_at_ = shard_.last_seq();
   for (const auto& [name, bytes] : shard_.keyspace().catalog().transactions()) {
     const std::optional<AttemptId> attempt = AttemptId::parse(name);
     HF_ASSERT(attempt.has_value());
     if (attempt->home != shard_.id()) continue;
     Decision& decision = decisions_[*attempt];
     HF_ASSERT(decode(bytes, &decision.unsettled));
+    shard_.locks().pin(*attempt, kAllSlots);  // The log does not say whose decision this is.
     tell(*attempt, decision);
   }
 }
@@ -43,6 +45,7 @@ void Home::start() {
 void Home::stop() {
   while (!attempts_.empty()) attempts_.begin()->second->fail(shard_is_silent(shard_.id()));
   for (const auto& [attempt, decision] : std::exchange(decisions_, {})) {
+    shard_.locks().unpin(attempt);
     if (!mutant(Mutant::kDropWhenDeposed) || decision.seq <= shard_.commit_seq()) continue;
     for (const auto& writer : decision.unsettled.writers) {
       sender_.links().send(0, {attempt, writer.shard, Decided{Decided::kDrop}});
@@ -60,6 +63,19 @@ void Home::receive(NodeId from, ShardStep& step) {
   if (decision == decisions_.end() || !std::holds_alternative<Settled>(step.body)) return;
   std::erase_if(decision->second.unsettled.writers,
                 [&step](const auto& writer) { return writer.shard == step.participant; });
+}
+
+bool Home::is_settled(const AttemptId& attempt) const {
+  HF_ASSERT(attempt.home == shard_.id() && !attempts_.contains(attempt));
+  const auto found = decisions_.find(attempt);
+  return found == decisions_.end() || found->second.unsettled.writers.empty();
+}
+
+bool Home::is_settled(Seq entry) const {
+  const Seq seq = entry <= started_at_ ? 0 : entry;
+  return std::ranges::all_of(std::views::values(decisions_), [seq](const Decision& each) {
+    return each.seq != seq || each.unsettled.writers.empty();
+  });
 }
 
 bool Home::gives_up(const AttemptId& attempt, MonoTime heard_at) {
@@ -111,6 +127,7 @@ void Home::forget_settled() {
     const auto& [attempt, decision] = each;
     if (!decision.unsettled.writers.empty()) return false;  // T6
     shard_.emit(Effect::erase_transaction(attempt.text(), false));
+    shard_.locks().unpin(attempt);
     return true;
   });
 }

@@ -11,6 +11,7 @@
 //   T6  a decision is kept until every settlement is committed.
 //   T8  locks are waited for only in ascending order of shards.
 //   T12 no branch is asked to pledge before every deferred call has run without an error.
+//   T16 a batch is answered only when every shard that wrote has committed its part.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -50,6 +51,12 @@ class Home {
   void receive(NodeId from, ShardStep& step);
   void tick(const Excused& excused);
 
+  // Whether every shard that wrote has committed its part. REQUIRES: the attempt was decided here,
+  // in this epoch.
+  bool is_settled(const AttemptId& attempt) const;
+  // The same for what that entry may have decided, in any epoch.
+  bool is_settled(Seq entry) const;
+
   size_t attempts() const { return attempts_.size(); }
   size_t decisions() const { return decisions_.size(); }
   uint64_t conflicts() const { return conflicts_; }  // attempts that began anew for a lock
@@ -61,7 +68,7 @@ class Home {
 
   struct Decision {
     DecisionRecord unsettled;
-    Seq seq = 0;
+    Seq seq = 0;  // 0: it was in the log when this home started
     MonoTime told_at = {};
   };
 
@@ -77,6 +84,7 @@ class Home {
   Participant& own_;
   std::map<AttemptId, Attempt*> attempts_;
   std::map<AttemptId, Decision> decisions_;
+  Seq started_at_ = 0;                      // the newest entry then
   std::map<AttemptId, MonoTime> given_up_;  // for silence, with the time at which that began
   Duration slow_answer_time_ = 0s;          // how long one of their answers took after all
   MonoTime slow_until_;

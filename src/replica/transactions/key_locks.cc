@@ -186,6 +186,12 @@ const KeyLocks::Owner* KeyLocks::pledged_by(MonoTime time) const {
   return nullptr;
 }
 
+bool KeyLocks::pins_any(const SlotRange& slots) const {
+  return std::ranges::any_of(std::views::values(pins_), [&slots](const SlotRange& pinned) {
+    return pinned.first <= slots.last && slots.first <= pinned.last;
+  });
+}
+
 void KeyLocks::hold_back(const SlotRange& slots) {
   for (size_t slot = slots.first; slot <= slots.last; ++slot) held_back_.set(slot);
   holding_ = true;

@@ -90,6 +90,9 @@ class KeyLocks {
   // Whether one of the keys that the owner waits for is held by one that has stalled.
   static bool waits_in_vain(const Owner& owner, MonoTime now);
   static std::vector<LockedKey> keys_of(const Owner& owner);
+  // A pin locks no key, but keeps its slots from being given away (T9).
+  void pin(const AttemptId& attempt, const SlotRange& slots) { pins_.emplace(attempt, slots); }
+  void unpin(const AttemptId& attempt) { pins_.erase(attempt); }
 
   // --- for everything else ---
   // The oldest owner that keeps a command from reading or writing the key; null if there is none.
@@ -100,6 +103,7 @@ class KeyLocks {
   const Owner* pledged_by(MonoTime time) const;
   // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.
   const Owner* holder(const SlotRange& slots) const;
+  bool pins_any(const SlotRange& slots) const;
   // No new owner gets keys in these slots until whoever waits for them has had another look.
   void hold_back(const SlotRange& slots);
   bool holds_back(SlotId slot) const { return holding_ && (held_back_[slot] || ending_[slot]); }
@@ -117,6 +121,7 @@ class KeyLocks {
   uint64_t last_number_ = 0;
   Line holders_, candidates_;
   std::vector<uint32_t> claims_by_slot_;  // empty until the first claim
+  std::multimap<AttemptId, SlotRange> pins_;
   SlotSet held_back_, ending_;
   bool holding_ = false;  // any slot
 };

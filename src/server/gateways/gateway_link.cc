@@ -17,6 +17,7 @@
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "resp/protocol/refusals.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -24,6 +25,8 @@ namespace {
 
 constexpr std::string_view kForgotten =
     "UNKNOWN this write was carried out before, or may have been; what it answered is not known";
+constexpr std::string_view kUnsettled =
+    "TRYAGAIN A shard has yet to confirm its part of these requests";
 
 // It is stored as an error, which is what a node of an older release answers the retry with.
 struct Receipt {
@@ -206,6 +209,10 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
   if (route.shard == nullptr) return false;
   Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
+  if (repeats_unsettled_batch(*route.shard, outcome.seq)) {
+    session_.refuse(&context.command, kUnsettled);  // The refusal of a retry proves nothing.
+    return true;
+  }
   if (session_.in_multi) session_.discard_transaction();
   context.observe(*route.shard, outcome.seq);  // Its entry may not be committed yet.
   const bool has_receipt = outcome.found == Outcomes::Found::kReply && !outcome.quotes &&
@@ -232,6 +239,45 @@ bool GatewayLink::answer_again(CommandContext& context, const Route& route,
   }
   session_.finish_reply(context, start);
   return true;
+}
+
+// T16. A transaction whose commands were refused this time may have been a batch too.
+bool GatewayLink::repeats_unsettled_batch(const Shard& shard, Seq entry) const {
+  const bool is_device = server_.shards().find(shard.id()) != &shard;
+  return session_.in_multi && session_.may_span_shards() && !is_device &&
+         (session_.multi_refused || session_.transaction().is_gathered()) &&
+         !server_.cross_shard()->home(shard).is_settled(entry);
+}
+
+// No error would be true of a batch that is decided. So if the wait fails, the client is closed,
+// and its gateway asks again for as long as it retries any write.
+void GatewayLink::await_settlement(const CommandContext& context, const AttemptId& attempt,
+                                   uint64_t reply_start) {
+  constexpr Duration kPatience = 5s;
+  Shard& shard = context.shard();
+  if (server_.cross_shard()->home(shard).is_settled(attempt)) return;
+  // A retry follows its slot, and the next owner would not know of the decision.
+  const auto slot = static_cast<SlotId>(context.slot());
+  shard.locks().pin(attempt, {slot, slot});
+  if (session_.closing()) return;
+  HF_ASSERT(!session_.blocked());
+  std::string reply;
+  session_.output.copy_from(reply_start, &reply);
+  session_.output.rewind(reply_start);
+  auto answered = [this, attempt, reply = std::move(reply), epoch = shard.epoch(),
+                   until = server_.clock().mono() + kPatience](ReplyWriter& to) {
+    const Shard* home = server_.shards().find(attempt.home);
+    const bool leads = home != nullptr && home->serves() && home->epoch() == epoch;
+    if (leads && server_.cross_shard()->home(*home).is_settled(attempt)) {
+      to.output().append(reply);
+      return true;
+    }
+    if (!leads || server_.clock().mono() > until) {
+      session_.close_now("a shard has not confirmed its part of a batch");
+    }
+    return false;
+  };
+  session_.wait_until(BlockReason::kSleep, std::move(answered));
 }
 
 void GatewayLink::remember_outcome(CommandContext& context, const Route& route,

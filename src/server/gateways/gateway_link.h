@@ -29,6 +29,10 @@ class GatewayLink {
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                         uint64_t reply_start, bool has_only_read = false);
   void remember_timeout(uint64_t reply_start);
+  // Takes back the reply to a batch that has just been decided, and gives it when all its shards
+  // have committed their parts (T16).
+  void await_settlement(const CommandContext& context, const AttemptId& attempt,
+                        uint64_t reply_start);
   static std::string watcher_name(const WriteTag& number);
   // The reply is that of a command that has run, so the gateway must pass it on (G5).
   void mark_as_run(uint64_t reply_start, bool is_stored = false);
@@ -38,6 +42,7 @@ class GatewayLink {
 
  private:
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
+  bool repeats_unsettled_batch(const Shard& shard, Seq entry) const;
   bool may_answer_reread(Shard& shard, const WriteTag& number, uint64_t reply_start) const;
 
   Session& session_;

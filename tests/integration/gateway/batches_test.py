@@ -1,12 +1,16 @@
 """A pipeline through a cluster's gateway goes in batches, and behaves as at a single server."""
 import concurrent.futures
+import contextlib
+import select
 import threading
+import time
 
 import pytest
 
 from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import Server, check, check_equal, info, main
+from fixtures.harness import Server, check, check_equal, info, main, wait_for
+from fixtures.moves import ended, ordered
 
 KEYS = [f"key{n}" for n in range(16)]
 
@@ -138,6 +142,68 @@ def test_a_dead_shard_fails_only_its_own_commands():
         replies = c.pipeline([("INCR", key) for key in "abcab"])
         check_equal(replies[:2] + replies[3:], [1, 1, 2, 2])
         check(str(replies[2]).startswith("CLUSTERDOWN"), f"{replies}")
+
+
+@contextlib.contextmanager
+def half_settled_batch(retry_ms):
+    """Gives a cluster, a client and the home's node. The client's INCRs of b, c, a and {c}2 are
+    decided at shard 1 and settled at shard 3, but the decision does not reach shard 2."""
+    with Cluster(STEADY, f"gateway.retry_ms={retry_ms}", coordinators=1, gateways=1, shards=3,
+                 replicas=1, relay=True) as cluster, cluster.client("g1", timeout=90) as c:
+        cluster.whole()
+        home, slow = cluster.primary(1), cluster.primary(2)
+        with cluster.client("g1", timeout=60) as other, cluster.client(home, 60) as node:
+            # On a busy machine, the decision may get through before its link is cut.
+            while True:
+                cluster.relay("delay", cluster.id(slow), 200)
+                c.send_raw(b"".join(c.encode("INCR", key) for key in ["b", "c", "a", "{c}2"]))
+                wait_for("a decision", lambda: node("GET", "b") == b"1")
+                cluster.relay("part", cluster.id(home), cluster.id(slow))
+                cluster.relay("delay", cluster.id(slow), 0)
+                check_equal(other("GET", "a"), b"1")
+                with cluster.client(slow, 60) as participant:
+                    if info(participant)["cross_shard_pledges"] == "1":
+                        break
+                cluster.relay("join", cluster.id(home), cluster.id(slow))
+                check_equal([c.read() for _ in range(4)], [1] * 4)
+                other("FLUSHALL")
+        yield cluster, c, home
+
+
+def give_up(cluster, shard, name):
+    cluster.servers[name].kill()
+    wait_for("the order", lambda: ordered(cluster, "LEAVE", shard, "LOST", cluster.id(name)))
+
+
+def test_an_answered_write_outlives_the_home_of_its_batch():
+    with half_settled_batch(retry_ms=0) as (cluster, c, home):
+        give_up(cluster, 1, home)
+        with cluster.client("g1", timeout=60) as other:
+            values = wait_for("the end of the pledge", lambda: other("MGET", "c", "a", "{c}2"))
+        if not c.at_end():
+            check_equal(values, [b"1"] * 3, "the writes that were answered")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_retry_is_not_answered_before_its_batch_is_settled(restarts):
+    def is_answered():
+        return bool(select.select([c.socket], [], [], 0)[0])
+
+    with half_settled_batch(retry_ms=90000) as (cluster, c, home):
+        slow = cluster.primary(2)
+        if restarts:
+            cluster.servers[home].kill()
+            cluster.servers[home].start()
+        wait_for("a refused retry", lambda: is_answered() or b"TRYAGAIN" in cluster.ask(
+            home, "INFO", "errorstats"))
+        # The stored reply would move with its slot, to a shard that does not know the decision.
+        ordered(cluster, "MOVE", 3, cluster.ask("g1", "CLUSTER", "KEYSLOT", "b"))
+        time.sleep(1)
+        check(not is_answered(), "the batch is answered, and shard 2 has not heard of its decision")
+        cluster.relay("join", cluster.id(home), cluster.id(slow))
+        check_equal([c.read() for _ in range(4)], [1] * 4)
+        ended(cluster)
+        check_equal(c("MGET", "b", "c", "a", "{c}2"), [b"1"] * 4)
 
 
 if __name__ == "__main__":
