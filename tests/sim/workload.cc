@@ -573,6 +573,7 @@ bool Workload::outcome_unknown(const Reply& reply) {
 }
 
 void Workload::take(history::OpId op, const Reply& reply) {
+  if (spans_ && outcome_unknown(reply)) return;  // It has shared a batch with a script.
   if (refused(reply)) {
     note_refusal(reply);
     history_.fail(op);
@@ -617,6 +618,7 @@ void Workload::take_wrapped(history::OpId op, Way way, const Reply& last) {
 
 void Workload::take_transaction(history::TransactionId id, std::span<const Reply> replies) {
   const Reply& last = replies.back();
+  if (spans_ && outcome_unknown(last)) return;  // It has shared a batch with a script.
   if (refused(last)) {
     for (const Reply& reply : replies) {
       if (refused(reply)) note_refusal(reply);
