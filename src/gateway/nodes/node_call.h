@@ -124,6 +124,7 @@ struct NodeCallState {
   uint64_t before = 0;    // of a repeated read: the number of a later write that it must not see
   uint32_t preludes = 0;  // answers before the one that counts: of MULTI and what it queues
   uint32_t preludes_left = 0;
+  uint32_t ended_shards = 0;   // see Topology, when this was made
   uint32_t preludes_owed = 0;  // the client still waits for the answers to so many, the last ones
   int selects = -1;            // SELECT: the database that its connection is in if it succeeds
   LinkUse use = LinkUse::kCommands;

@@ -22,6 +22,9 @@ GatewayNode& Topology::node(std::string_view address) {
 
 bool Topology::set_map(ClusterMap map) {
   if (map.revision < map_.revision) return false;
+  for (const ClusterShard& shard : map_.shards) {
+    if (shard.id <= map.last_shard && map.shard(shard.id) == nullptr) ++ended_shards_;
+  }
   map_ = std::move(map);
   for (const auto& [address, node] : nodes_) {
     node->id = 0;

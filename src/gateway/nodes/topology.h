@@ -82,6 +82,7 @@ class Topology {
   // One slot of each node that has some; never empty.
   std::vector<SlotId> slots_of_all() const;
   uint64_t generation() const { return generation_; }
+  uint32_t ended_shards() const { return ended_shards_; }  // since the first map
   // The address of the coordinator that is thought to lead; empty if none is known.
   std::string coordinator() const;
   // A coordinator has refused, and named this leader. If it named none, the next one is tried.
@@ -117,6 +118,7 @@ class Topology {
   std::string leading_coordinator_;
   size_t tried_coordinators_ = 0;
   uint64_t generation_ = 1;
+  uint32_t ended_shards_ = 0;
   int unowned_ = kSlotCount;
 };
 

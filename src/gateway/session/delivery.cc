@@ -129,6 +129,7 @@ NodeCall& Delivery::take_call() {
     call.caching = tracking->opt_in ? Caching::kYes : Caching::kNo;
   }
   call.next_number = nodes_.series.next_number;
+  call.ended_shards = nodes_.topology.ended_shards();
   return call;
 }
 
@@ -569,7 +570,10 @@ bool Delivery::resend(NodeCall& call, MonoTime now) {
   // Even with no time for retries, a read gets from the nearest copy to the primary.
   const bool has_time = now - call.refused_at <= limit || (reads_nearest_ && call.attempts == 0 &&
                                                            call.refused == RefusalKind::kMoved);
-  if (call.overtaken || call.fails_fast || !has_time) {
+  // A home that is given up takes the write's number with it, but not its effects on other shards.
+  const bool may_run_twice = call.lost() && call.pace == Pace::kLong &&
+                             call.ended_shards != nodes_.topology.ended_shards();
+  if (call.overtaken || call.fails_fast || !has_time || may_run_twice) {
     if (call.lost()) {
       close_unknown("nobody could be asked in time");
     } else {

@@ -184,6 +184,13 @@ def test_an_answered_write_outlives_the_home_of_its_batch():
             check_equal(values, [b"1"] * 3, "the writes that were answered")
 
 
+def test_a_batch_is_not_sent_again_when_its_home_is_given_up():
+    with half_settled_batch(retry_ms=90000) as (cluster, c, home):
+        give_up(cluster, 1, home)
+        check(c.at_end(), "the batch is answered, although nobody knows its outcome")
+        check_equal(cluster.ask("g1", "GET", "a", timeout=60), b"1")
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_retry_is_not_answered_before_its_batch_is_settled(restarts):
     def is_answered():
