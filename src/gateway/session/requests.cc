@@ -301,8 +301,8 @@ void GatewaySession::note_done(const ClientRequest& request) {
       !nodes.are_holdfast() || is_blocked()) {
     return;
   }
-  std::vector<std::string_view> words = {"GATEWAY", "SHOW"};
-  words.append_range(redact(request.args));
+  std::vector<std::string_view> words = redact(request.args);
+  words.insert(words.begin(), {"GATEWAY", "SHOW"});
   std::string bytes;
   append_command(&bytes, words);
   links.to(*hub).ask(bytes, {});
