@@ -232,4 +232,34 @@ void ClusterWorld::try_strangers() {
   mark("trials: strangers");
 }
 
+// G10. A group's primary is cut off in the middle of a pipeline that its own gateway runs. Whether
+// the later entries last depends on which way the cut goes.
+void ClusterWorld::try_direct_requests() {
+  constexpr int kRounds = 3, kWrites = 6;
+  constexpr int64_t kCutMs = 1500, kPatienceMs = 9000;
+  if (story_.shape != Story::Shape::kGroup || members_of(0).size() < 3) return;
+  for (int round = 0; round < kRounds && primary(0)->options().gateway_port != 0; ++round) {
+    ClusterNode& former = *primary(0);
+    const auto client = probe(former.gateway_door());
+    const std::string oracle = "G10: a counter at a primary that is cut off";
+    const auto expect_count = [&](int count) {
+      const std::string text = expect(*client, oracle, kPatienceMs).text;
+      if (text != std::to_string(count)) throw Violation(oracle + " is wrong: " + text);
+    };
+    call(*client, {"SET", "{direct}", "0"});
+    const int64_t cut_before = up_to(kWrites - 1);
+    for (int i = 0; i < kWrites; ++i) {
+      if (i == cut_before) cut_off_from_members(former, kCutMs);
+      client->send({"INCR", "{direct}"});
+      reactor_.run_for(1 + up_to(2));
+    }
+    for (int i = 1; i <= kWrites; ++i) expect_count(i);
+    client->send({"GETDEL", "{direct}"});
+    expect_count(kWrites);
+    reactor_.run_for(kCutMs);
+    settle("a primary was cut off");
+    mark("trials: direct requests");
+  }
+}
+
 }  // namespace holdfast

@@ -41,6 +41,7 @@ void ClusterWorld::run_trials() {
   try_cut_link();
   if (has_gateway && story_.weighs) try_balance();
   try_slow_node();
+  try_direct_requests();
   orders_.reset();
   note("the trials end");
   calm_ = false;

@@ -249,6 +249,7 @@ class ClusterWorld {
   void try_cut_link();
   void expect_cut_is_told(ShardId shard, const ClusterNode& leads, const ClusterNode& replica);
   void expect_all_is_well();
+  void try_direct_requests();
   void try_strangers();
   void try_balance();
 

@@ -71,6 +71,7 @@ const std::vector<std::string> kMarks = {
     "trials: counts of keys",
     "trials: long searches",
     "trials: forgotten writes",
+    "trials: direct requests",
     "trials: frozen primaries",
     "trials: lost replies",
     "trials: reads at replicas beside transactions",
