@@ -91,7 +91,7 @@ class Gateway {
   using BusyNode =
       std::function<void(std::string_view user, const Command&, CommandArgs, ReplyWriter&)>;
   void serve_while_busy(const BusyNode& node);
-  // That node may never commit what the direct requests of clients wait for.
+  // Takes back the replies to direct requests, because the own node may never commit them.
   void take_back();
   // Takes over users and settings, unless it has newer ones; see SharedKeeper::Hooks.
   void adopt(const SharedState& state, bool catching_up);

@@ -28,7 +28,7 @@ class CallStats {
 
   OfCommand& of(const Command& command) { return commands_[command.id]; }
   const OfCommand& of(const Command& command) const { return commands_[command.id]; }
-  // It ran for so long, each time.
+  // Counts calls of the command, each of which took so long.
   void ran(const Command& command, Duration took, uint64_t times = 1) {
     const auto nanoseconds = static_cast<uint64_t>(took / 1ns);
     OfCommand& stats = of(command);

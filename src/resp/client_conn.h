@@ -100,7 +100,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   bool closing() const { return closing_ || close_after_reply_; }
   // Sends what is in the output, then closes. Further input is dropped.
   void close_after_reply();
-  // The same, but the connection stays open, and becomes a gateway's link.
+  // Sends what is in the output, and then turns the connection into a gateway's link.
   void become_link() {
     becomes_link_ = true;
     close_after_reply();
@@ -158,7 +158,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
  protected:
   // Runs the complete requests of `input`, as far as they may run; gives how many bytes they took.
   virtual size_t process(std::string_view input) = 0;
-  // It has requests to run that are not in the buffer.
+  // The client has requests to run that are not in the buffer.
   virtual bool keeps_requests() const { return false; }
   // Replies that were held may leave now.
   virtual void on_released() {}

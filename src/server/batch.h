@@ -43,7 +43,7 @@ struct Batch {
 // Asks the processor for the memory that the requests will use in the client's database `db`.
 void prefetch_batch(const Batch& batch, Shards& shards, int db);
 
-// The same for a client's single request, in passes that it takes together with other clients
+// Prefetches the key of a client's single request, in passes that it shares with other clients
 // (Clients::gather).
 class NextKey {
  public:

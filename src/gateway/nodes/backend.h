@@ -83,7 +83,7 @@ class Backend final : public ConnHandler, private ReplySink, private NodeLink::U
   bool is_in_memory() const { return link_.is_in_memory(); }
   bool is_stream() const { return is_stream_; }
   NodeLink& link() const { return link_; }
-  // That the seeds take a gateway's secret does not show that they take its clients' commands.
+  // Whether the node takes clients' commands. A seed may accept the secret and still refuse those.
   bool is_admitted() const {
     return connected() && !(greeting_.is_as_gateway() && context_.deployment.asks_seeds());
   }

@@ -123,7 +123,7 @@ struct BackendOptions {
   // `answered`: the highest NodeCall::sequence whose answer has come before the push.
   std::function<void(std::string_view push, uint64_t answered)> on_push;
   std::function<void()> on_ready;  // it is connected, perhaps again
-  // It broke, with or without commands on it.
+  // The connection broke, with or without commands on it.
   std::function<void()> on_break;
 };
 

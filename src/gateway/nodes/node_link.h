@@ -1,7 +1,7 @@
 // NodeLink: the one connection from a gateway to a node. It carries a stream for each Backend.
 //
-// It is made when the first stream is wanted. A node that is of the gateway's deployment, but does
-// not know GATEWAY LINK, is *plain*: like a Redis, it gets a socket for each Backend.
+// A link is made when its first stream is wanted. A node of the gateway's deployment that does
+// not know GATEWAY LINK is *plain*: like a Redis, it gets a socket for each Backend.
 //
 // If a link has left a stream without any sign of life, its node may be slow, or may have moved to
 // another machine. So a second link is tried, and replaces it if the first is still silent by then.

@@ -54,7 +54,7 @@ class Home {
   // Whether every shard that wrote has committed its part. REQUIRES: the attempt was decided here,
   // in this epoch.
   bool is_settled(const AttemptId& attempt) const;
-  // The same for what that entry may have decided, in any epoch.
+  // Whether all shards have committed what that entry may have decided, in any epoch.
   bool is_settled(Seq entry) const;
 
   size_t attempts() const { return attempts_.size(); }
